@@ -95,21 +95,6 @@ export class EventReporter {
     this.warn('PEER_LATE', `${describeMember(member)} ${problem}`);
   }
 
-  /** Warns that another peer's first gradient equals this peer's. */
-  sameBatches(member: Member): void {
-    const problem = `${describeMember(member)} trains on the same batches as this peer, so it adds nothing`;
-    this.warn('SAME_BATCHES', `${problem}; use swarm.split, or a different seed for each swarm.shard`);
-  }
-
-  /** Warns that another peer splits a different data set than this peer. */
-  otherData(member: Member, difference: string): void {
-    const problem = `${describeMember(member)} splits other data than this peer: ${difference}`;
-    const hint =
-      'seed random splits and samplers alike, sort file lists and sets of labels, or do not split data that is private to a peer';
-    const harmless = 'if only the augmentation is seeded differently on each peer, ignore this warning';
-    this.warn('SPLIT_DATA_DIFFERS', `${problem}; ${hint}; ${harmless}`);
-  }
-
   /** Warns that another peer's steps are `ratio` times as large as this peer's. */
   largerSteps(member: Member, ratio: number): void {
     const problem = `${describeMember(member)} takes steps about ${Math.round(ratio)} times as large as this peer's`;

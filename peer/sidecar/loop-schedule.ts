@@ -1,5 +1,4 @@
 import type { IdleSteps, ScheduleTerms } from '../../protocols/status/messages.ts';
-import { formatCount } from '../../src/support/format.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { idleAmong, type MeasuredPass, StallDetector } from './guards/stall-detector.ts';
 
@@ -69,7 +68,6 @@ export class LoopSchedule {
     if (isFresh) metrics.swarm.recordOwn(agreed.firstStep);
     this.#steps = this.#count();
     this.#node.announce();
-    this.#warnOfOtherLength();
   }
 
   /** Call after each sync, with its number of steps. */
@@ -108,17 +106,6 @@ export class LoopSchedule {
       total += surplus(samples, status?.loop?.batchSize, status?.loop?.idle);
     // The other peers may not have announced their first step yet.
     return Math.max(firstStep, total / peers);
-  }
-
-  #warnOfOtherLength(): void {
-    const { members, reporter } = this.#node;
-    const { maxSteps } = this.terms;
-    const other = members.live().find(({ status }) => status?.loop && status.loop.schedule?.maxSteps !== maxSteps);
-    if (other === undefined) return;
-    const { shard, loop } = other.status!;
-    const theirs = loop!.schedule === null ? 'none' : formatCount(loop!.schedule.maxSteps);
-    const problem = `this peer has a max_steps of ${formatCount(maxSteps)}, but shard ${shard} has ${theirs}`;
-    reporter.warn('MAX_STEPS_DIFFER', `${problem}, so the lowest ends the run; pass the same on all peers`);
   }
 }
 

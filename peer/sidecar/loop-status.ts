@@ -1,32 +1,34 @@
 import type { LoopStatus } from '../../protocols/status/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
-import { BatchSketch } from './guards/batch-sketch.ts';
-import type { SplitData } from './guards/data-check.ts';
-import { differenceOf } from './guards/data-check.ts';
+import { Mistakes } from './guards/mistakes.ts';
 import type { StepMonitor } from './guards/step-monitor.ts';
 import type { LoopSchedule } from './loop-schedule.ts';
 
 /** The part of the status message that only own loops send, and this peer's reaction to that of the others. */
 export class LoopStatusBoard {
-  readonly sketch = new BatchSketch();
+  readonly mistakes: Mistakes;
   /** Whether any peer has stopped the run. */
   isDone = false;
   /** Set while this peer finishes together with the others. */
   final: LoopStatus['final'] = null;
   loadPhase: LoopStatus['loadPhase'];
   readonly batchSize: number | null;
+  readonly hasLocalBuffers: boolean;
   /** Null for a loop that counts only its own steps. */
   readonly schedule: LoopSchedule | null;
   readonly #node: SwarmNode;
   readonly #monitor: StepMonitor;
   /** The peers that were seen before their first step, each with the step count that it had then. */
   readonly #seenWaiting = new Map<PeerName, number>();
-  #hasWarned = false;
-  #data: SplitData | undefined;
-  #hasWarnedOfData = false;
 
-  constructor(node: SwarmNode, monitor: StepMonitor, loop: Pick<LoopStatusBoard, 'batchSize' | 'schedule'>) {
+  constructor(
+    node: SwarmNode,
+    monitor: StepMonitor,
+    loop: Pick<LoopStatusBoard, 'batchSize' | 'hasLocalBuffers' | 'schedule'>,
+  ) {
+    this.mistakes = new Mistakes(node);
+    this.hasLocalBuffers = loop.hasLocalBuffers;
     this.batchSize = loop.batchSize;
     this.schedule = loop.schedule;
     this.#monitor = monitor;
@@ -34,7 +36,8 @@ export class LoopStatusBoard {
   }
 
   get status(): LoopStatus {
-    const { isDone, sketch, final, batchSize, schedule } = this;
+    const { isDone, final, batchSize, hasLocalBuffers, schedule } = this;
+    const { sketch, data } = this.mistakes;
     const { stepSize } = this.#monitor;
     return {
       isDone,
@@ -42,10 +45,11 @@ export class LoopStatusBoard {
       final,
       stepSize,
       batchSize,
+      hasLocalBuffers,
       schedule: schedule?.terms ?? null,
       idle: schedule?.stalls.idle,
       loadPhase: this.loadPhase,
-      data: this.#data && { samples: this.#data.samples, fields: this.#data.fields },
+      data: data && { samples: data.samples, fields: data.fields },
     };
   }
 
@@ -73,20 +77,10 @@ export class LoopStatusBoard {
     if (this.schedule?.isComplete || restarted?.isOver || finishedSite.isOver) this.stop();
   }
 
-  /** See `BatchSketch.endSync`. A new sketch is announced at once, because a short run may not send another status. */
-  endSync(gradient: readonly number[], isNormalized: boolean): void {
-    if (this.sketch.values !== null) return;
-    this.sketch.endSync(gradient, isNormalized);
-    if (this.sketch.values === null) return;
-    this.#node.announce();
-    for (const { name } of this.#node.members.live()) this.check(name);
-  }
-
-  /** Announces the data that the loop has split, and compares it with that of the other peers. */
-  checkData(data: SplitData): void {
-    this.#data = data;
-    this.#node.announce();
-    for (const { name } of this.#node.members.live()) this.check(name);
+  /** Call once this peer has joined. A late one has to agree only with the peers that it found running. */
+  onJoined(): void {
+    const names = this.#node.members.live().map(({ name }) => name);
+    this.mistakes.onJoined(this.hasMetRunningPeer ? names.filter((name) => !this.#seenWaiting.has(name)) : names);
   }
 
   /** Call after each status message. */
@@ -98,13 +92,6 @@ export class LoopStatusBoard {
     if (samples === 0 || state === 'joining' || state === 'ready') this.#seenWaiting.set(peer, samples);
     if (theirs.isDone) this.stop();
     this.#monitor.compareWith(member);
-    const difference = this.#data && theirs.data && !this.#hasWarnedOfData && differenceOf(this.#data, theirs.data);
-    if (difference) {
-      this.#hasWarnedOfData = true;
-      this.#node.reporter.otherData(member, difference);
-    }
-    if (this.#hasWarned || theirs.sketch === null || !this.sketch.matches(theirs.sketch)) return;
-    this.#hasWarned = true;
-    this.#node.reporter.sameBatches(member);
+    this.mistakes.compareWith(member);
   }
 }

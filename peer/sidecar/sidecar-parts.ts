@@ -33,8 +33,8 @@ import { LoopProbe } from './guards/loop-probe.ts';
 import { PaceWarnings } from './guards/pace-warnings.ts';
 import { StepMonitor } from './guards/step-monitor.ts';
 import { explainMismatch } from './joining/explain-mismatch.ts';
+import { requireSameConstants } from './joining/same-start.ts';
 import { SharedTensors } from './joining/shared-tensors.ts';
-import { warnOfConstants } from './joining/start-agreement.ts';
 import { LoopSchedule } from './loop-schedule.ts';
 import { LoopStatusBoard } from './loop-status.ts';
 import type { ModelLayout } from './model-layout.ts';
@@ -166,7 +166,8 @@ export function createSidecarParts(
   const client: AccumulatorClient = {
     start: async (checkpoint) => {
       if (checkpoint !== null) state!.requireContinuation(checkpoint.head);
-      if (checkpoint !== null) warnOfConstants(engine.node, await state!.restoreTensors(checkpoint.head.run));
+      if (checkpoint !== null)
+        requireSameConstants(await state!.restoreTensors(checkpoint.head.run), 'the state folder', launch.step);
       return { backend: framework, shardSamples: 0, testSamples: 0, dataDigest: null };
     },
   };
@@ -221,7 +222,11 @@ export function createSidecarParts(
   const monitor = new StepMonitor(node, accumulator);
   const terms = { peers: config.peers, step: launch.step, batchSize };
   const schedule = maxSteps === null ? null : new LoopSchedule(node, { ...terms, maxSteps });
-  const status: LoopStatusBoard = new LoopStatusBoard(node, monitor, { batchSize, schedule });
+  const status: LoopStatusBoard = new LoopStatusBoard(node, monitor, {
+    batchSize,
+    hasLocalBuffers: !init.broadcastsBuffers,
+    schedule,
+  });
   const probe = isTrusted ? null : new LoopProbe(host, (harmful) => node.exchange.expulsions!.accuse(harmful));
   const { compressor } = weights;
   const compression =

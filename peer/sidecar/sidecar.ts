@@ -131,9 +131,10 @@ export class Sidecar {
     return this.#components.network.self;
   }
 
-  /** Throws the error of a background task, if one has failed. */
+  /** Throws the error of a background task, if one has failed, or that of a mistake in the loop. */
   check(): void {
     this.#failure.signal.throwIfAborted();
+    this.status.mistakes.check();
   }
 
   /**
@@ -306,6 +307,7 @@ export class Sidecar {
     } finally {
       cancel?.();
     }
+    this.status.mistakes.checkAtEnd();
     const missingShards = sharesData || this.#node.metrics.swarm.samples() === 0 ? [] : this.#engine.coverage.missing();
     const lacks = missingShards.length > 0 ? { missingShards } : {};
     return this.#parts.ending.report({ ...outcome, ...lacks, isMain: outcome.isMain && !outcome.cutOff }, this.#scores);

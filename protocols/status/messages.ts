@@ -20,6 +20,7 @@ const AVERAGES = 1;
 const COMPRESSED = 2;
 const LOADED_MODEL = 4;
 const LOAD_PHASES = { loaded: 8, ready: 16 };
+const LOCAL_BUFFERS = 32;
 
 /** Digests of the parts of a model that are not in the shared sum. See `SharedTensors.finalDigests`. */
 export interface FinalDigests {
@@ -82,6 +83,8 @@ export interface LoopStatus {
   readonly stepSize: number | null;
   /** The samples in one optimizer step. Null if the loop has not said. */
   readonly batchSize: number | null;
+  /** Whether the loop keeps its own buffers at the end. */
+  readonly hasLocalBuffers?: boolean;
   /** Null for a loop that counts only its own steps. */
   readonly schedule: ScheduleTerms | null;
   readonly idle?: IdleSteps | undefined;
@@ -164,7 +167,7 @@ const loopField = z
     z
       .int()
       .min(0)
-      .max(AVERAGES | COMPRESSED | LOADED_MODEL | LOAD_PHASES.ready),
+      .max(AVERAGES | COMPRESSED | LOADED_MODEL | LOAD_PHASES.ready | LOCAL_BUFFERS),
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
@@ -193,6 +196,7 @@ const loopField = z
       stepSize,
       batchSize,
       schedule,
+      ...((flags & LOCAL_BUFFERS) > 0 && { hasLocalBuffers: true }),
       ...(idle && { idle: { earlier: idle[0], since: idle[1] } }),
       ...(data && { data }),
       ...(loadPhase && { loadPhase }),
@@ -282,6 +286,7 @@ function encodeLoop(loop: LoopStatus): unknown[] {
     (averages ? AVERAGES : 0) |
     (isCompressed ? COMPRESSED : 0) |
     (final?.hasLoadedModel ? LOADED_MODEL : 0) |
+    (loop.hasLocalBuffers ? LOCAL_BUFFERS : 0) |
     (loadPhase ? LOAD_PHASES[loadPhase] : 0);
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];
   const optional = [

@@ -194,3 +194,13 @@ def in_two_processes(function, *arguments):
 def faults_in(summary):
     """Returns the warnings apart from those about speed, which a streamed toy model earns on a slow or busy machine."""
     return [code for code in summary["warnings"] if code not in ("SLOWER_THAN_ONE_MACHINE", "SIDECAR_TOO_SLOW")]
+
+
+def outcome_of(run):
+    """Returns the warnings of the summary that `run` returns, or the message of its refusal."""
+    try:
+        return run()["warnings"]
+    except murmuration.MurmurationError as error:
+        if error.code != "CONFIG_INVALID":
+            raise
+        return str(error)

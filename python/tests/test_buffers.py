@@ -2,7 +2,6 @@
 
 import copy
 
-import pytest
 import torch
 from torch import nn
 
@@ -77,11 +76,10 @@ def test_a_frozen_moving_average_ends_equal():
     assert not torch.equal(averages[0][0].weight, mlp()[0].weight)
 
 
-@pytest.mark.parametrize(("base", "edit", "code"), [(2, 0, "START_DIFFERS"), (1, 1, "BUFFERS_DIFFER")])
-def test_all_peers_report_models_that_cannot_be_made_equal(base, edit, code):
-    models = [quantized(), quantized(base)]
+def test_all_peers_report_models_that_cannot_be_made_equal():
+    models = [quantized(), quantized()]
     swarms = join_all(models, [None, None])
-    models[1].qweight[5] += edit
+    models[1].qweight[5] += 1
     for summary in in_threads(Swarm.finish, swarms):
         assert not summary["complete"]
-        assert code in summary["warnings"]
+        assert "BUFFERS_DIFFER" in summary["warnings"]

@@ -3,7 +3,9 @@
 import collections
 import contextlib
 import inspect
+import io
 import json
+import logging
 import os
 import subprocess
 import sys
@@ -66,6 +68,7 @@ def train(gpu, options, devices, folder):
     model.half_matrix = torch.nn.Parameter(model.half_matrix.data.cpu().to(devices[-1]))
     model.matrix.grad = torch.ones(model.matrix.shape).to(devices[0])
     optimizer = Pull(model, options.get("shard", 0))
+    logging.getLogger("murmuration").addHandler(logging.StreamHandler(log := io.StringIO()))
 
     def take_steps(count):
         for _ in range(count):
@@ -86,6 +89,7 @@ def train(gpu, options, devices, folder):
         (sidecar,) = psutil.Process().children()
         counts["nice"] = sidecar.nice()
     seen = {"races": gpu.races, "threads": gpu.threads, "contexts": gpu.contexts, "operators": operators}
+    seen["log"] = log.getvalue()
     return {**counts, **seen, "others_rows": others_rows, **_doctor._errors_of(model), **swarm.finish()}
 
 
@@ -109,7 +113,8 @@ def test_two_peers_on_gpus_learn_each_others_rows_and_change_nothing_else(peers)
         assert (peer["complete"], peer["changed"], peer["races"]) == (True, 0, [])
         assert peer["error"] < _doctor.TOLERANCE
         # Their first gradients are equal, and have reached the host.
-        assert faults_in(peer) == ["SAME_BATCHES"]
+        assert "took the same first step" in peer["log"]
+        assert faults_in(peer) == []
         assert peer["others_rows"] < 0.9 * 0.02
 
 

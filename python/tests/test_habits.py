@@ -9,7 +9,16 @@ import types
 import numpy as np
 import pytest
 import torch
-from torch.optim.lr_scheduler import ConstantLR, ExponentialLR, LambdaLR, MultiStepLR, SequentialLR
+from torch.optim.lr_scheduler import (
+    ConstantLR,
+    CosineAnnealingLR,
+    ExponentialLR,
+    LambdaLR,
+    LinearLR,
+    MultiStepLR,
+    OneCycleLR,
+    SequentialLR,
+)
 from torch.utils.data import DataLoader, Dataset, Subset, SubsetRandomSampler, TensorDataset
 
 import murmuration
@@ -17,7 +26,7 @@ from murmuration._torch.data.data_sketch import sketch_of
 from murmuration._torch.data.split import split
 from murmuration._torch.schedule_check import ScheduleCheck
 from murmuration._torch.schedulers import schedulers_of
-from support import ROOT, TIMEOUT, finish_all, in_threads, in_two_processes, mlp, places, sgd, train
+from support import ROOT, TIMEOUT, finish_all, in_threads, in_two_processes, mlp, outcome_of, places, sgd, train
 
 POINTS = torch.randn(64, 8, generator=torch.Generator().manual_seed(0))
 LABELS = torch.arange(64) % 10
@@ -43,20 +52,24 @@ class Augmented(Dataset):
         (lambda shard: DataLoader(Subset(DATA, range(shard, shard + 40))), "the indices of its subset"),
         (lambda shard: DataLoader(DATA, sampler=SubsetRandomSampler(range(shard, shard + 40))), "the indices"),
         (lambda shard: DataLoader(Subset(DATA, range(40 + shard))), "samples, and this peer has"),
+        (lambda shard: DataLoader(TensorDataset(POINTS, torch.eye(10)[(LABELS + shard) % 10])), "is in the labels;"),
+        (lambda shard: DataLoader(TensorDataset(POINTS + shard, POINTS - shard)), "SPLIT_DATA_DIFFERS"),
         (lambda shard: DataLoader(Augmented(shard)), None),
     ],
-    ids=["labels", "subset", "sampler", "length", "augmentation"],
+    ids=["labels", "subset", "sampler", "length", "one-hot labels", "seeded augmentation", "augmentation"],
 )
-def test_peers_compare_the_data_that_they_split(loader_of, difference, caplog, monkeypatch):
+def test_peers_compare_the_data_that_they_split(loader_of, difference, monkeypatch):
     # The sketch seeds the global generators, which these peers share.
     sketches = {}
     monkeypatch.setattr("murmuration._torch.data.data_check.sketch_of", lambda data: sketches[id(data)])
     loaders = [split(loader_of(shard), shard, 2, 0) for shard in range(2)]
     sketches.update({id(each): sketch_of(each) for each in loaders})
-    swarms = in_threads(lambda loader, place: murmuration.join(mlp(), loader=loader, **place), loaders, places(2))
-    for summary in finish_all(swarms):
-        assert ("SPLIT_DATA_DIFFERS" in summary["warnings"]) == (difference is not None)
-    assert (difference or "") in caplog.text
+
+    def peer(loader, place):
+        return outcome_of(lambda: murmuration.join(mlp(), loader=loader, **place).finish())
+
+    for outcome in in_threads(peer, loaders, places(2)):
+        assert difference in outcome if difference else outcome == []
 
 
 class OpensLazily(Dataset):
@@ -82,7 +95,7 @@ def warnings_of(create_scheduler, is_found=True, per_epoch=False):
     optimizer, warned = sgd(mlp()), []
     scheduler = create_scheduler(optimizer)
     check = ScheduleCheck(
-        schedulers_of([optimizer]) if is_found else [], 50, 25, lambda _, message: warned.append(message)
+        schedulers_of([optimizer]) if is_found else [], 50, 25, 0, lambda _, message: warned.append(message)
     )
     for step in range(100):
         optimizer.step()
@@ -97,8 +110,46 @@ def linear(steps):
     return lambda optimizer: LambdaLR(optimizer, lambda step: max(0, 1 - step / steps))
 
 
-def test_a_schedule_that_was_sized_before_the_split_is_reported():
-    assert "plans 200 steps" in warnings_of(linear(200))
+def warm_cosine(optimizer):
+    return SequentialLR(optimizer, [LinearLR(optimizer, 0.1, total_iters=20), CosineAnnealingLR(optimizer, 180)], [20])
+
+
+SCHEDULES = [
+    linear(200),
+    lambda optimizer: OneCycleLR(optimizer, 0.05, 200),
+    lambda optimizer: CosineAnnealingLR(optimizer, 200),
+    warm_cosine,
+]
+
+
+def rates_of(create_scheduler, steps, is_split=True, restart=None):
+    """Returns the rate of each step. An epoch has 25 batches, and had 50 before the split."""
+    optimizer, rates = sgd(mlp()), []
+    scheduler = create_scheduler(optimizer)
+    for step in range(steps):
+        if step in (0, restart):
+            check = ScheduleCheck([scheduler] if is_split else [], 50, 25, 0, pytest.fail)
+        rates.append(optimizer.param_groups[0]["lr"])
+        optimizer.step()
+        check.after_step(optimizer)
+        scheduler.step()
+    return rates
+
+
+@pytest.mark.parametrize("create", SCHEDULES)
+@pytest.mark.parametrize("restart", [None, 40])
+def test_a_schedule_that_was_sized_before_the_split_ends_with_the_last_epoch(create, restart):
+    planned = rates_of(create, 200, is_split=False)
+    assert rates_of(create, 100, restart=restart)[42:] == pytest.approx(planned[83:-1:2])
+    assert warnings_of(create) == ""
+
+
+@pytest.mark.parametrize("create", SCHEDULES)
+def test_a_loop_that_takes_all_steps_of_such_a_schedule_gets_its_own_rates_back(create):
+    assert rates_of(create, 200)[101:] == pytest.approx(rates_of(create, 200, is_split=False)[101:])
+
+
+def test_a_schedule_of_unknown_length_that_was_sized_before_the_split_is_reported():
     assert "at 50% of the peak" in warnings_of(linear(199))
     assert "of the peak" in warnings_of(linear(200), is_found=False)
     assert "at 100% of the peak" in warnings_of(lambda optimizer: MultiStepLR(optimizer, [120, 160]))
@@ -205,14 +256,17 @@ class Buckets:
 
 
 def split_and_finish(send, place, form):
-    swarm = murmuration.join(mlp(), **place)
-    if form == "arrays":
-        swarm.split(POINTS, (LABELS + swarm.shard) % 10)
-    else:
-        list(swarm.split(DataLoader(DATA, batch_sampler=Buckets(0 if form == "seeded sampler" else None))))
-    send("SPLIT_DATA_DIFFERS" in swarm.finish()["warnings"])
+    def run():
+        swarm = murmuration.join(mlp(), **place)
+        if form == "arrays":
+            swarm.split(POINTS, (LABELS + swarm.shard) % 10)
+        else:
+            list(swarm.split(DataLoader(DATA, batch_sampler=Buckets(0 if form == "seeded sampler" else None))))
+        return swarm.finish()
+
+    send("splits other data" in outcome_of(run))
 
 
-@pytest.mark.parametrize(("form", "warns"), [("arrays", True), ("unseeded sampler", True), ("seeded sampler", False)])
-def test_peers_compare_arrays_and_the_order_of_a_sampler(form, warns):
-    assert in_two_processes(split_and_finish, form) == (warns, warns)
+@pytest.mark.parametrize(("form", "fails"), [("arrays", True), ("unseeded sampler", True), ("seeded sampler", False)])
+def test_peers_compare_arrays_and_the_order_of_a_sampler(form, fails):
+    assert in_two_processes(split_and_finish, form) == (fails, fails)

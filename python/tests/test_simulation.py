@@ -36,7 +36,7 @@ def simulate(out):
 def test_an_unseeded_script_repeats_exactly_on_virtual_time(tmp_path):
     summary, events = simulate(tmp_path / "first")
     assert summary["fingerprint"] is not None
-    assert "SAME_BATCHES" not in summary["warnings"]
+    assert "same first step" not in events
     assert summary["peers"][0]["finalScores"]["trace"] > 10
     assert summary["trainingSeconds"] >= 40 * 0.2
     assert simulate(tmp_path / "second") == (summary, events)

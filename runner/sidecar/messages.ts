@@ -2,7 +2,9 @@ import * as z from 'zod';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
 import type { DataShare } from '../../peer/membership/shard-coverage.ts';
 import type { Pooled } from '../../peer/sidecar/evaluation/loop-evaluation.ts';
+import { fieldKinds } from '../../peer/sidecar/guards/data-check.ts';
 import type { ProbeRequest } from '../../peer/sidecar/guards/loop-probe.ts';
+import { observations } from '../../peer/sidecar/guards/mistakes.ts';
 import type { SwarmProgress } from '../../peer/sidecar/loop-schedule.ts';
 import { tensorsSchema } from '../../peer/sidecar/model-layout.ts';
 import type { SyncPlan } from '../../peer/sidecar/syncing/loop-sync.ts';
@@ -158,7 +160,9 @@ export const requestSchema = z.discriminatedUnion('op', [
     samples: count,
     fields: dataFieldsSchema,
     names: z.array(z.string().max(128)).max(MAX_DATA_FIELDS),
+    kinds: z.array(z.enum(fieldKinds)).max(MAX_DATA_FIELDS),
   }),
+  z.strictObject({ op: z.literal('observe'), observation: z.enum(observations) }),
   z.strictObject({
     op: z.literal('scale'),
     /** Null for a normalized optimizer. See `SgdMeasures`. */
@@ -209,7 +213,7 @@ export interface LoopSummary {
   readonly blockedSeconds: number;
   /** The fraction of this replica's change since the start that the final model lacks. Above 0.15, a warning says why. */
   readonly unpublished: number;
-  /** The codes of the warnings that the peer has given, such as `SAME_BATCHES`. */
+  /** The codes of the warnings that the peer has given, such as `LINK_TOO_SLOW`. */
   readonly warnings: readonly string[];
 }
 
@@ -275,6 +279,7 @@ export interface Responses {
   readonly log: object;
   readonly warn: object;
   readonly data: object;
+  readonly observe: object;
   /** The factor on a learning rate that is meant for the combined batch of all peers. */
   readonly scale: { readonly scale: number };
   /** See `LoopEvaluation.prepare`. */

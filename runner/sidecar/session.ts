@@ -151,7 +151,10 @@ export class Session {
         sidecar.warn(request.code, request.message);
         return {};
       case 'data':
-        sidecar.status.checkData(request);
+        sidecar.status.mistakes.setData(request);
+        return {};
+      case 'observe':
+        sidecar.status.mistakes.observe(request.observation);
         return {};
       case 'scale': {
         const peers = sidecar.activity.peersInReach;

@@ -67,14 +67,10 @@ export const PEER_WARNINGS = {
     meaning: 'The optional WebRTC transport could not be loaded, so connections between NATs stay relayed.',
   },
   START_UNREADABLE: { meaning: 'The file with the initial weights could not be sent to a joining peer.' },
-  START_DIFFERS: {
-    meaning: 'In your own loop, the final models differ, because some tensors differed from the start.',
-  },
   BUFFERS_DIFFER: {
     meaning:
       'In your own loop, the final models differ, because the peers changed some buffers or frozen tensors differently.',
   },
-  FROZEN_TENSORS_DIFFER: { meaning: 'Frozen tensors differ between peers, and are too large to copy.' },
   FROZEN_TENSORS_CHANGED: {
     meaning: 'Frozen tensors have changed during the run, so all peers copy them from one peer.',
   },
@@ -88,7 +84,7 @@ export const PEER_WARNINGS = {
   },
   SLOWER_THAN_ONE_MACHINE: {
     meaning:
-      'A peer that streams its model expects the swarm to take longer than one machine with all the data. The message names the main cause.',
+      'A peer that streams its model expects the swarm to take longer than one machine with all the data, or two peers have taken the same first step. The message names the main cause.',
   },
   SIDECAR_TOO_SLOW: {
     meaning:
@@ -98,25 +94,18 @@ export const PEER_WARNINGS = {
     meaning:
       'The final model lacks much of what this peer has learned, because a timeout or the `untrusted` option has limited [the last upload](../guides/own-loop.md#finishing).',
   },
-  SAME_BATCHES: {
-    meaning:
-      'Another peer trains on the same batches. Give each peer [different data](../guides/own-loop.md#different-data-on-each-peer).',
-  },
   SPLIT_DATA_DIFFERS: {
     meaning:
-      'Another peer splits a different data set. The message names [what differs](../guides/own-loop.md#different-data-on-each-peer).',
+      'Another peer splits a data set with other inputs, or seeds its augmentation differently. The message names [what differs](../guides/own-loop.md#different-data-on-each-peer).',
   },
   SCHEDULE_UNFINISHED: {
     meaning:
-      "The learning rate schedule is longer than the run. If the schedule's length comes from `len(loader)`, create the scheduler after `join`.",
+      "The run ended before a learning rate schedule whose length the peer cannot read, such as one that is set by hand. If the schedule's length comes from `len(loader)`, create the scheduler after `join`.",
   },
   FOLDER_SHARED: { meaning: 'Two copies of a script may save to the same files. Save only if `swarm.is_main`.' },
   GROUP_ALONE: {
     meaning:
       'A DDP job has called `join`, so the whole job counts as a single peer. Call [`join_ddp`](../guides/ddp.md) instead.',
-  },
-  MAX_STEPS_DIFFER: {
-    meaning: 'Another peer has a different `max_steps`, or none. The run ends at the lowest `max_steps`.',
   },
   COMPRESSION_UNFINISHED: {
     meaning:
@@ -143,15 +132,6 @@ export const PEER_WARNINGS = {
       'The peers have different classes, so [batch norm fails](../guides/private-data.md#simulating-sites). Use group or layer norm.',
     level: 'urgent',
   },
-  STEPS_UNCOUNTED: {
-    meaning:
-      "The weights changed without a counted step, so the peers' weights were only averaged at the end. Call `swarm.step()`.",
-  },
-  WEIGHTS_UNCHANGED: {
-    meaning:
-      'The loop never changed the model that it passed to `join`. The loop may have trained a copy of that model.',
-  },
-  CLASSES_DIFFER: { meaning: "An Ultralytics peer's class names differ from the swarm's." },
   GRADIENTS_UNCORRECTED: {
     meaning:
       "The sites' data differs, but this peer has no [control variates](../guides/private-data.md#sites-in-your-own-loop). The message says why. In your own loop, this warning appears in the log and in the result of `finish`, but not in the events.",

@@ -160,12 +160,12 @@ test('a step that is not awaited is an error', async () => {
   await first;
 });
 
-test('a change without a step is kept, and so is a tensor that the loop has replaced', async () => {
+test('a change without a step is kept if all peers make it, and so is a tensor that the loop has replaced', async () => {
   const models = [0, 1].map(() => ({ w: new Float32Array(64) }));
   const swarms = await pair({ tensors: models[0], optimizer: 'adaptive' }, { tensors: models[1] });
-  for (const [shard, model] of models.entries()) model.w = new Float32Array(64).fill(1 + 2 * shard);
+  for (const model of models) model.w = new Float32Array(64).fill(2);
   const summaries = await Promise.all(swarms.map((swarm) => swarm.finish()));
-  expect(summaries).toMatchObject(Array(2).fill({ complete: true, warnings: ['STEPS_UNCOUNTED'] }));
+  expect(summaries).toMatchObject(Array(2).fill({ complete: true, warnings: [] }));
   expect(models[1]!.w).toEqual(models[0]!.w);
   expect(models[0]!.w[7]).toBeCloseTo(2, 2);
 });

@@ -31,7 +31,7 @@ test('murmur exec trains copies of a script to equal weights, and murmur report 
   const ran = await workplace.run('exec', '--peers', '2', '--target', 'loss=0.5', '--', process.execPath, 'train.mjs');
   expect(ran).toMatchObject({ status: 0, stdout: expect.stringContaining('[1] trained shard 1') });
   expect(ran.stdout).toMatch(/shared weights +equal on all peers/);
-  expect(ran.stdout).toMatch(/^warning +shard .* \(SAME_BATCHES, from peers 0, 1\)$/m);
+  expect(ran.stdout).toMatch(/^warning +shard .* \(SLOWER_THAN_ONE_MACHINE, from peers 0, 1\)$/m);
   const folder = /(runs\S+)report\.html/.exec(ran.stdout)![1]!;
   const summary = JSON.parse(await readFile(workplace.path(`${folder}summary.json`), 'utf8'));
   expect(summary).toMatchObject({ converged: true, backend: 'typescript', peers: [{ samples: 40 }, { samples: 40 }] });

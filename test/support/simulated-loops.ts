@@ -57,6 +57,7 @@ export interface LoopInit {
   /** The value of every initial weight and constant. Defaults to the shard. */
   readonly initial?: number;
   readonly precision?: ModelTensor['precision'];
+  readonly broadcastsBuffers?: boolean;
   readonly budget?: number;
   readonly maxSteps?: number;
   readonly batchSize?: number;
@@ -164,7 +165,7 @@ export class SimulatedLoop {
         run: { name: 'test', peers, parameters: size },
         framework: 'test',
         launch: { name: init.name ?? null, script: init.script ?? 'test', step: init.step ?? 0 },
-        broadcastsBuffers: true,
+        broadcastsBuffers: init.broadcastsBuffers ?? true,
         isAccelerated: init.isAccelerated,
         shard: new OwnShard(shard),
         join: [init.join ?? []].flat().map((other) => `/simulated/${other}`),

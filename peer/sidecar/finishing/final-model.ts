@@ -1,6 +1,6 @@
 import type { BestScore, FinalStatus } from '../../../protocols/status/messages.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { isFailure } from '../../../src/support/errors.ts';
+import { configError, isFailure, type MurmurError } from '../../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
 import { sleep } from '../../../src/system/clock.ts';
 import { isFinishing } from '../../engine/completion.ts';
@@ -41,8 +41,10 @@ export class FinalModel {
     const finishers = [...members.all()].filter(
       (member) => member.status?.loop?.final && (member.live || hasAll(member)),
     );
+    const haveSameStart = finishers.every(({ status }) => status!.loop!.final!.start === own.start);
     const isEqual = await this.#copyBuffers(own, finishers);
     await this.#relayUntilQuiet();
+    if (!haveSameStart) throw differentStartError();
     const isMain = finishers.every((member) => byShard(this.#self(), candidateOf(member)) < 0);
     const bestLoss = [this.#self(), ...finishers.map(candidateOf)].sort(byScore)[0]!.best?.loss ?? null;
     return { complete: isEqual && complete, cutOff, model: isEqual ? 'shared' : 'differs', isMain, bestLoss };
@@ -55,10 +57,10 @@ export class FinalModel {
   async #copyBuffers(own: FinalStatus, finishers: readonly Member[]): Promise<boolean> {
     const { node, network, tensors } = this.#components;
     const all = [own, ...finishers.map(({ status }) => status!.loop!.final!)];
-    if (own.isCompressed) return this.#haveSameStart(all);
+    if (own.isCompressed) return true;
     const leader = this.#leader();
     const offered = leader === network.self ? own : node.members.get(leader)!.status!.loop?.final;
-    const isEqual = this.#haveSameStart(all) && this.#haveSameChanges(all, offered?.changed);
+    const isEqual = this.#haveSameChanges(all, offered?.changed);
     if (leader === network.self) {
       tensors.keepOffer();
       await this.#serveUntilAlone();
@@ -78,16 +80,6 @@ export class FinalModel {
       node.reporter.warn('BUFFERS_DIFFER', `could not copy the buffers of peer ${leader}: ${error.message}`);
       return false;
     }
-  }
-
-  /** Warns and returns false if the peers began with different tensors. */
-  #haveSameStart(all: readonly FinalStatus[]): boolean {
-    const { reporter } = this.#components.node;
-    if (all.every(({ start }) => start === all[0]!.start)) return true;
-    const problem = 'the final models differ, because the peers began with different tensors';
-    const hint = 'start the peers together, with the same base model and the same setting for buffers';
-    reporter.warn('START_DIFFERS', `${problem}; ${hint}`);
-    return false;
   }
 
   /** Warns and returns false if copying the tensors that the leader offers cannot make the uncompressed models equal. */
@@ -142,6 +134,12 @@ export class FinalModel {
     }
     idle.cancel();
   }
+}
+
+/** Most differences are refused at the start. This finds those of peers that had not met, or had loaded checkpoints. */
+function differentStartError(): MurmurError {
+  const problem = 'the peers began with different tensors, so there is no shared model, and this one stays as it is';
+  return configError('model', problem, 'start the peers together, with the same base model');
 }
 
 interface Candidate {

@@ -3,8 +3,10 @@ import { sampleIndex } from '../../accumulator/guards/step-size.ts';
 
 /** Entries of each chunk that enter the sketch. */
 const SAMPLES = 256;
-/** Different hardware changes a gradient by less than this fraction, and a different batch by more. */
-const TOLERANCE = 0.02;
+/** The order of a sum changes a gradient by less than this fraction. Two different batches may come within a percent. */
+const TOLERANCE = 1e-4;
+/** The same weights, loaded in different precisions, make changes that differ by less than this fraction. */
+const PRECISION_TOLERANCE = 0.1;
 /** Fewer nonzero entries than this can match by chance. Adam's first step holds only signs, so it needs more of them. */
 const MIN_VALUES = 4;
 const MIN_SIGNS = 64;
@@ -16,6 +18,7 @@ const MIN_SIGNS = 64;
 export class BatchSketch {
   /** Null until the first sync that changes the weights has ended. */
   values: readonly number[] | null = null;
+  isOfGradient = false;
   readonly #buckets = new Float32Array(SKETCH_VALUES);
   /** The number of entries that have been added, and of those that were not zero. */
   #position = 0;
@@ -37,17 +40,27 @@ export class BatchSketch {
    * @param isNormalized Whether the optimizer normalizes its steps, as Adam does.
    */
   endSync(gradient: readonly number[], isNormalized: boolean): void {
-    if (gradient.length > 0) this.#clear();
+    this.isOfGradient = gradient.length > 0;
+    if (this.isOfGradient) this.#clear();
     for (const entry of gradient) this.#add(entry);
-    const needed = gradient.length === 0 && isNormalized ? MIN_SIGNS : MIN_VALUES;
+    const needed = !this.isOfGradient && isNormalized ? MIN_SIGNS : MIN_VALUES;
     if (this.#entries >= needed && this.#buckets.every(Number.isFinite)) this.values = [...this.#buckets];
     this.#clear();
   }
 
   matches(other: readonly number[]): boolean {
+    return this.#isWithin(TOLERANCE, other);
+  }
+
+  /** Like `matches`, for peers that may round their weights differently. */
+  resembles(other: readonly number[]): boolean {
+    return this.#isWithin(PRECISION_TOLERANCE, other);
+  }
+
+  #isWithin(tolerance: number, other: readonly number[]): boolean {
     const { values } = this;
     if (values === null) return false;
-    return Math.hypot(...values.map((value, k) => value - other[k]!)) < TOLERANCE * Math.hypot(...values);
+    return Math.hypot(...values.map((value, k) => value - other[k]!)) < tolerance * Math.hypot(...values);
   }
 
   #add(entry: number): void {

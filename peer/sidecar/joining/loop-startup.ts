@@ -11,6 +11,7 @@ import { MAX_STEPS } from '../../planner/round-plan.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
 import { olderStateError } from '../storage/resume-checks.ts';
 import { discoverMembers } from './member-discovery.ts';
+import { requireSameOptions } from './same-start.ts';
 import { type AgreementComponents, agreeOnStart } from './start-agreement.ts';
 
 /**
@@ -79,6 +80,8 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
       onMet: async () => {
         const listed = await discoverMembers(components, config);
         claimShard(node, components.network.self, config.peers);
+        requireSameOptions(node, status.status);
+        status.onJoined();
         const checks = { isLate: () => status.hasMetRunningPeer, hasPrunedStart };
         sourceShard = await agreeOnStart(components, launch, state ?? 'state', listed, checks);
         isLate ||= status.hasMetRunningPeer;

@@ -9,6 +9,7 @@ import { stateError } from '../../checkpoint/checkpoint-store.ts';
 import type { SwarmNode } from '../../engine/swarm-node.ts';
 import { startupTimeoutMs } from '../../membership/bootstrap.ts';
 import { byCapacity, type Member } from '../../membership/member.ts';
+import { requireSameConstants } from './same-start.ts';
 import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
 import { isCommitted, losesOnlyCopy, precedenceAmong } from './start-precedence.ts';
 
@@ -84,7 +85,7 @@ export async function agreeOnStart(
       tensors.differing = await tensors.adoptStart(holders.find((holder) => holdsSame(holder, leader))!, 'the swarm');
       // A model that is sparse by design is sparse on the other peers too.
       if (!isLate() && losesOnlyCopy(self, leader, holders) && !hasPrunedStart()) throw prunedStartError();
-      warnOfConstants(node, tensors.differing);
+      requireSameConstants(tensors.differing, 'the swarm', Math.max(launch.step, leader.launch?.step ?? 0));
       break;
     } catch (error) {
       // The leader may have left or changed its weights, so ask again.
@@ -133,15 +134,6 @@ function requireSameScript(ours: Launch, theirs: Launch | undefined): void {
   const problem = `this peer runs ${JSON.stringify(ours.script)}, but the swarm runs ${JSON.stringify(theirs.script)}`;
   const hint = 'give each run a name, which also lets the peers of one run use different scripts';
   throw new MurmurError({ code: 'CONFIG_INVALID', field: 'name', problem, hint });
-}
-
-export function warnOfConstants({ reporter }: SwarmNode, differing: readonly string[]): void {
-  if (differing.length === 0) return;
-  const problem = `${differing.length} frozen tensors, such as ${differing[0]}, differ from those of the swarm`;
-  reporter.warn(
-    'FROZEN_TENSORS_DIFFER',
-    `${problem} and are too large to copy; load the same base model on every peer`,
-  );
 }
 
 function prunedStartError(): MurmurError {

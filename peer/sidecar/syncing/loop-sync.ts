@@ -259,7 +259,7 @@ export class LoopSync {
     this.#partitions.planLast({ lastSteps: steps, isRunOver: status.isDone || status.schedule !== null });
   }
 
-  /** Counts the steps of the last upload. The closing passes then publish it. */
+  /** Counts the steps of the last upload. The closing passes then publish it. Throws CONFIG_INVALID. */
   commitLast(): void {
     const { node, rounds } = this.#components.engine;
     this.#partitions.stop();
@@ -270,15 +270,10 @@ export class LoopSync {
     const hasStreamed = rounds.plan.passRounds > 1 && node.metrics.counters.rounds > 1;
     if (this.#hasChanged && !this.#jumps.hasClassifiedFirst && !hasStreamed)
       this.#partitions.flusher.addJump({ low: 0, high: this.#parameters });
-    if (node.split.contributing() === 1) return;
-    if (!hasSteps && !hadBaseline && this.#jumps.hasBaseline) {
-      const problem =
-        'the weights changed without a counted step, so the peers trained apart and are only averaged now';
-      node.reporter.warn('STEPS_UNCOUNTED', `${problem}; call swarm.step() after each update of the weights`);
-    } else if (!this.#hasChanged && this.#beginsAtStart) {
-      const problem = 'the loop never changed the weights that it passed to join, so this peer has shared no training';
-      node.reporter.warn('WEIGHTS_UNCHANGED', `${problem}; train that model itself, not a copy or a new one`);
-    }
+    if ([...node.members.all()].length === 0) return;
+    const { mistakes } = this.#components.status;
+    if (!hasSteps && !hadBaseline && this.#jumps.hasBaseline) mistakes.onUncountedChange();
+    else if (!this.#hasChanged && this.#beginsAtStart) mistakes.onUnchanged();
   }
 
   /** Lets the guard judge the upload that has ended. Throws TRAINING_DIVERGED. */
@@ -290,7 +285,7 @@ export class LoopSync {
     const { isDiscarded, problem: discarded } = monitor.endSync(this.#partitions.partition === null);
     if (blockedMs !== undefined) this.timer.overlapped(blockedMs, waitedMs);
     this.#optimizer = optimizer;
-    status.endSync(gradient, optimizer === 'adaptive');
+    status.mistakes.endSync(gradient, optimizer === 'adaptive', steps);
     if (steps === 0 && discarded !== undefined) engine.node.reporter.discarded(engine.node.shard.number, discarded);
     return {
       report: { ...this.timer.times, localSteps: steps, loss: this.loss, ...(discarded && { discarded }) },
@@ -364,7 +359,7 @@ export class LoopSync {
   /** Sketches the first step, and records the jumps in a chunk. */
   #inspect(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
     const { status, average } = this.#components;
-    status.sketch.addStep(before, after);
+    status.mistakes.sketch.addStep(before, after);
     for (const jump of this.#jumps.jumpsIn(before, after, offset, steps)) {
       this.#newJumps.push(jump);
       if (this.#lastSteps === null) this.#partitions.flusher.addJump(jump);

@@ -12,6 +12,7 @@ from typing import Any
 
 import torch
 
+from ._core.errors import MurmurationError
 from ._torch.data.split import cycle_loader
 from ._torch.group import Group
 from ._torch.swarm import Swarm
@@ -148,7 +149,9 @@ class SwarmCallback(JoiningCallback):
             swarm = self._join(trainer.model, [trainer.optimizer], step, self._epoch_starts[-1], samples, {})
             if not torch.equal(model.class_names_digest, own):
                 problem = "the names of this peer's classes, or their order, differ from those of the swarm"
-                swarm._warn("CLASSES_DIFFER", f"{problem}; list the same names in the data of every peer")
+                hint = "list the same names in the data of every peer"
+                with swarm._requesting():
+                    raise MurmurationError("CONFIG_INVALID", f"data: {problem}; {hint}")
         finally:
             del model.class_names_digest
         return swarm

@@ -83,12 +83,16 @@ def train_with_classes(send, place, folder):
     own = folder / str(shard := place.get("shard", 0))
     model = tiny_detector(own)
     yolo_boxes.COLORS = yolo_boxes.COLORS[:: -1 if shard else 1]
-    callback = murmuration.ultralytics.attach(model, **place)
-    yolo_boxes.fit(model, yolo_boxes.write_dataset(own, 16), own, 1, val=False)
-    send("CLASSES_DIFFER" in callback.summary["warnings"])
+    murmuration.ultralytics.attach(model, **place)
+    try:
+        yolo_boxes.fit(model, yolo_boxes.write_dataset(own, 16), own, 1, val=False)
+    except murmuration.MurmurationError as error:
+        send("the names of this peer's classes" in str(error))
+    else:
+        send(False)
 
 
-def test_a_site_with_other_class_names_is_told(tmp_path):
+def test_a_site_with_other_class_names_is_refused(tmp_path):
     with contextlib.ExitStack() as stack:
         peers = [stack.enter_context(in_process(train_with_classes, place, tmp_path)) for place in places(2)]
         assert [receive() for _, receive in peers] == [False, True]

@@ -50,7 +50,6 @@ def test_sites_of_fsdp2_and_zero_3_and_a_plain_peer_end_with_one_model(tmp_path)
     ):
         summaries, losses, states = zip(train_peer(None, plain), *of_fsdp(), *of_zero(), strict=True)
     assert_agree(summaries)
-    assert not any("WEIGHTS_UNCHANGED" in summary["warnings"] for summary in summaries)
     assert all(state.items() <= states[0].items() for state in states)
     assert max(losses) < 0.5
 

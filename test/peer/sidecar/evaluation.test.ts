@@ -86,7 +86,11 @@ scenario('nobody waits for a peer that has finished or crashed', {}, async ([fir
 scenario('a slow evaluation is left out, and its peer gets the same result', {}, async ([slow, ...others], world) => {
   const late = slow.evaluate(() => world.pass(100_000).then(() => ({ loss: 9 })));
   const { model: _, ...result } = await evaluateAll(others);
-  expect([shardsOf(result), await late, slow.warnings]).toEqual([[1, 2], result, ['SAME_BATCHES', 'SCORES_LEFT_OUT']]);
+  expect([shardsOf(result), await late, slow.warnings]).toEqual([
+    [1, 2],
+    result,
+    ['SLOWER_THAN_ONE_MACHINE', 'SCORES_LEFT_OUT'],
+  ]);
 });
 
 scenario(

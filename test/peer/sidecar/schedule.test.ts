@@ -102,9 +102,3 @@ scenario('the work is counted in samples if the batch sizes differ', async (worl
   expect(sum(steps.map((each, shard) => each * batchSizes[shard]!)) / (MAX_STEPS * sum(batchSizes))).toBeCloseTo(1, 1);
   expect(steps[0]).toBeGreaterThan(2 * MAX_STEPS);
 });
-
-scenario('a different max_steps is reported, and the lowest ends the run', async (world) => {
-  const loops = await world.joinAll(2, (shard) => ({ maxSteps: [20, 1000][shard]! }));
-  expect(Math.max(...(await Promise.all(loops.map(trainUntilDone))))).toBeLessThan(25);
-  for (const loop of loops) expect(loop.warnings).toContain('MAX_STEPS_DIFFER');
-});

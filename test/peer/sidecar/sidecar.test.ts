@@ -20,8 +20,8 @@ const trainAll = (loops: readonly SimulatedLoop[], steps: number) =>
   Promise.all(loops.map((loop) => loop.train(steps)));
 
 function expectOneModel(loops: readonly SimulatedLoop[], results: readonly SidecarResult[]): void {
-  // The simulated loops all take the same steps, and some tests take none.
-  const harmless = ['PEER_LATE', 'TOO_FAR_BEHIND', 'SAME_BATCHES', 'WEIGHTS_UNCHANGED'];
+  // The simulated loops all take the same steps.
+  const harmless = ['PEER_LATE', 'TOO_FAR_BEHIND', 'SLOWER_THAN_ONE_MACHINE'];
   expect(loops.flatMap(({ warnings }) => warnings).filter((code) => !harmless.includes(code))).toEqual([]);
   expect(results.map(({ isComplete }) => isComplete)).not.toContain(false);
   expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
@@ -175,7 +175,7 @@ describe('runs stay apart', () => {
         await loop.train(3, () => weights.set(weights.map((value) => value + 0.01 * (1 + noise * random.normal()))));
       }
       await world.pass(1_000);
-      expect(loops.map(({ warnings }) => warnings)).toEqual(Array(2).fill(noise ? [] : ['SAME_BATCHES']));
+      expect(loops.map(({ warnings }) => warnings)).toEqual(Array(2).fill(noise ? [] : ['SLOWER_THAN_ONE_MACHINE']));
     });
   }
 });
@@ -219,7 +219,6 @@ describe('changes outside the counted steps', () => {
           // In the last pass, the replicas that are averaged hold a part of each other's edit besides their own.
           expect(Math.max(...errors)).toBeLessThan(isStreamed && after === 1 ? 0.25 : 0.02);
         }
-        expect(loops[0]!.warnings.includes('STEPS_UNCOUNTED')).toBe(before + after === 0);
       },
     );
   }
@@ -261,13 +260,6 @@ describe('weights that are loaded just before finishing', () => {
     await finishAll(loops);
     expect(loops[1]!.weights[5]).toBeCloseTo((loaded(5) + SimulatedLoop.targetAt(5)) / 2, isStreamed ? 1 : 2);
   });
-});
-
-scenario('a loop that trains a copy of its weights is warned', async (world) => {
-  const loops = await world.joinAll(2);
-  await Promise.all([loops[0]!.train(10, () => {}), loops[1]!.train(10)]);
-  await finishAll(loops);
-  expect(loops.map(({ warnings }) => warnings)).toEqual([['WEIGHTS_UNCHANGED'], []]);
 });
 
 describe('during training', () => {

@@ -142,7 +142,8 @@ for (const [limit, init] of [
     { ...SMALL, stepMs: 20, ...init },
     async (loops) => {
       await trainAll(loops, 100);
-      const warning = loops[0]!.events.find(
+      // The loops also take the same first step.
+      const warning = loops[0]!.events.findLast(
         (event) => event.type === 'warning' && event.code === 'SLOWER_THAN_ONE_MACHINE',
       );
       expect(warning).toMatchObject({ message: expect.stringContaining(`because of the ${limit}`) });

@@ -19,9 +19,9 @@ test.each([
       expect(results.every(({ isComplete }) => isComplete)).toBe(true);
       expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
       expect(results[0]!.report.applied[late.name]).toBeGreaterThan(0);
-      expect([...loops, late].flatMap(({ warnings }) => warnings).filter((code) => code !== 'SAME_BATCHES')).toEqual(
-        [],
-      );
+      expect(
+        [...loops, late].flatMap(({ warnings }) => warnings).filter((code) => code !== 'SLOWER_THAN_ONE_MACHINE'),
+      ).toEqual([]);
     });
   },
 );

@@ -52,7 +52,7 @@ class Summary(TypedDict):
     unpublished: float
     """The fraction of this replica's change since the start that the final model lacks. Above 0.15, it warns."""
     warnings: list[str]
-    """The codes of the warnings that the peer has given, such as `SAME_BATCHES`."""
+    """The codes of the warnings that the peer has given, such as `LINK_TOO_SLOW`."""
 
 
 class Membership:

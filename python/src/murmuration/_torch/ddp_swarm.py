@@ -22,6 +22,9 @@ SAMPLE_STRIDE = 101
 class DdpSwarm(Swarm):
     """A DDP script has no reason to call `finish`, so ending without it is no mistake."""
 
+    # DDP accepts ranks that read the same batches.
+    _refuses_same_batches = False
+
     def begin(self, lockstep: Lockstep) -> None:
         self._lockstep = lockstep
         self._start = self._sample_replica() if self.is_main else None

@@ -185,7 +185,7 @@ def join(
         swarm._track(loader)
         if 0 < length_of(loader) < batches and max_steps is None:
             found = schedulers_of(optimizers) if scheduler is None else schedulers
-            swarm._schedule_check = ScheduleCheck(found, batches, length_of(loader), swarm._warn)
+            swarm._schedule_check = ScheduleCheck(found, batches, length_of(loader), swarm.steps, swarm._warn)
     if seed is not None:
         swarm._shares_data |= loader is None and not swarm._privacy.is_active
         seed = own_seed(seed, swarm.shard, group.rank, swarm.steps)

@@ -19,6 +19,18 @@ def follow(schedule: Schedule, scheduler: object, steps_per_interval: float = 1)
         schedule.add(_Follower(counting, steps_per_interval))
 
 
+def advance_to(scheduler: Any, count: int, step: Callable[[], None] | None = None) -> None:
+    """Steps a scheduler that is behind `count`, with its own method unless another is given."""
+    missing = count - count_of(scheduler)
+    if missing <= 0:
+        return
+    with warnings.catch_warnings():
+        # PyTorch warns if a scheduler steps before its optimizer has.
+        warnings.simplefilter("ignore", UserWarning)
+        for _ in range(missing):
+            (step or scheduler.step)()
+
+
 class _Follower:
     def __init__(self, scheduler: LRScheduler, steps_per_interval: float) -> None:
         self._scheduler = scheduler
@@ -27,14 +39,7 @@ class _Follower:
         self._steps_per_interval = steps_per_interval
 
     def advance(self, progress: int) -> None:
-        missing = int(progress / self._steps_per_interval) - count_of(self._scheduler)
-        if missing <= 0:
-            return
-        with warnings.catch_warnings():
-            # PyTorch warns if a scheduler steps before its optimizer has.
-            warnings.simplefilter("ignore", UserWarning)
-            for _ in range(missing):
-                self._step()
+        advance_to(self._scheduler, int(progress / self._steps_per_interval), self._step)
 
     def take_over(self) -> None:
         """Makes the loop's calls of `step` do nothing. An instance attribute would end up in its `state_dict`."""

@@ -43,6 +43,7 @@ class StepCounter:
         optimizers: Sequence[Optimizer],
         step_size: StepSize,
         on_optimizer: Callable[[Optimizer], None],
+        on_other_optimizer: Callable[[Optimizer], None],
         on_manual_update: Callable[[], None],
         on_steps: Callable[[int], None],
     ) -> None:
@@ -58,6 +59,7 @@ class StepCounter:
         self._given = optimizers
         self._counted = optimizers[-1] if optimizers else None
         self._on_optimizer = on_optimizer
+        self._on_other_optimizer = on_other_optimizer
         self._on_manual_update = on_manual_update
         self._on_steps = on_steps
         # Keyed by the parameters, because a loop may create an optimizer for every step.
@@ -98,6 +100,7 @@ class StepCounter:
 
     def after_step(self, optimizer: Optimizer) -> None:
         if not self._updates_model(optimizer):
+            self._on_other_optimizer(optimizer)
             return
         if self._ignores_step(is_over=not self.is_manual and self._counted in (optimizer, None)):
             return

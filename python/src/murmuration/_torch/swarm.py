@@ -23,6 +23,7 @@ from .data.split import inner_loader, split
 from .gradient_hook import GradientHook
 from .group import Group
 from .loop_state import LoopState
+from .observer import Observer
 from .privacy import Privacy, shared_noise_error, shared_records_error
 from .replicas import require_replicas
 from .schedule_check import ScheduleCheck
@@ -42,6 +43,7 @@ class Swarm(Membership):
         "mix the data, or allow control variates: they need an unsharded model of real numbers, and a call of "
         "optimizer.step() outside of a CUDA graph, with another optimizer than LBFGS"
     )
+    _refuses_same_batches = True
 
     def __init__(
         self,
@@ -64,11 +66,13 @@ class Swarm(Membership):
         require_replicas(model, self._model.tensors.values(), group)
         self._weights = TorchWeights(self._model, group, optimizers, lambda: self._counter.take_kind())
         self._privacy = Privacy(optimizers)
+        self._observer = Observer([each.tensor for each in self._model.trainable], self._observe)
         self._counter: StepCounter = StepCounter(
             self._model,
             optimizers,
             self._weights.step_size,
             self._after_optimizer,
+            self._observer.after_other_step,
             self._weights.rows.clear,
             self._count,
         )
@@ -164,6 +168,11 @@ class Swarm(Membership):
 
         self._data_check = DataCheck(data, share, post)
 
+    def _observe(self, observation: str) -> None:
+        if (peer := self._syncs.peer) is not None:
+            with self._requesting():
+                peer.stream.post("observe", observation=observation)
+
     def _finish(self, timeout: float | None, best: BestModel | None = None) -> Summary:
         if self._loop_state is not None and not self._ended.is_set():
             with self._requesting():
@@ -175,6 +184,7 @@ class Swarm(Membership):
         return super()._finish(timeout, best)
 
     def _after_optimizer(self, optimizer: Optimizer) -> None:
+        self._observer.after_step(self._refuses_same_batches and self.peers > 1 and self._data_check is None)
         if self._schedule_check is not None:
             self._schedule_check.after_step(optimizer)
         if self._data_check is not None:

@@ -9,7 +9,9 @@ function sketchOf(gradient: number[]) {
 
 test('gradients match if they differ only by rounding', () => {
   const sketch = sketchOf([1, -2, 3, 4]);
-  expect(sketch.matches(sketchOf([1.001, -2, 3, 4]).values!)).toBe(true);
+  expect(sketch.matches(sketchOf([1.00001, -2, 3, 4]).values!)).toBe(true);
+  // The first gradients of a GAN's generator are this close on different batches.
+  expect(sketch.matches(sketchOf([1.01, -2, 3, 4.02]).values!)).toBe(false);
   expect(sketch.matches(sketchOf([1, -2, 2.5, 4]).values!)).toBe(false);
 });
 

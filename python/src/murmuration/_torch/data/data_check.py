@@ -27,7 +27,8 @@ class DataCheck:
 
     def _send(self, order: list[int] | None) -> None:
         if (sketch := self._sketch) is not None:
-            self._post({**sketch, "names": [ORDER, *sketch["names"]], "fields": [order, *sketch["fields"]]})
+            first = {"names": ORDER, "kinds": "fixed", "fields": order}
+            self._post({**sketch, **{key: [value, *sketch[key]] for key, value in first.items()}})
 
 
 def _shard_sampler_in(part: Any) -> ShardSampler | None:

@@ -6,9 +6,10 @@ import collections
 import dataclasses
 import itertools
 import numbers
+import re
 import zlib
 from collections.abc import Iterator, Mapping, Sequence, Sized
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
@@ -26,6 +27,14 @@ MAX_PARTS = 1024
 MAX_DEPTH = 8
 MAX_VALUES = 4096
 MAX_NAME_LENGTH = 120
+LABELS = re.compile(r"the labels|'(labels?|targets?|y)'")
+
+
+class Field(NamedTuple):
+    kind: str
+    """See `fieldKinds` in peer/sidecar/guards/data-check.ts."""
+    projections: list[int] | None
+    """None if the field is random."""
 
 
 def sketch_of(data: Any) -> dict[str, Any] | None:
@@ -40,11 +49,16 @@ def sketch_of(data: Any) -> dict[str, Any] | None:
         # The data set may expect other keys than integers, such as the batches of its own sampler.
         return None
     if len(sketches) > MAX_FIELDS:
+        sketches = dict(sorted(sketches.items(), key=lambda item: item[1].kind == "inputs"))
         rest = {name: sketches.pop(name) for name in list(sketches)[MAX_FIELDS - 1 :]}
-        known = {name: each for name, each in rest.items() if each is not None}
-        sketches[f"one of {', '.join(known)}"] = np.sum([[0, 0], *known.values()], axis=0).tolist()
-    names = [name[:MAX_NAME_LENGTH] for name in sketches]
-    return {"samples": len(dataset), "names": names, "fields": list(sketches.values())}
+        known = {name: each.projections for name, each in rest.items() if each.projections is not None}
+        sketches[f"one of {', '.join(known)}"] = Field("inputs", np.sum([[0, 0], *known.values()], axis=0).tolist())
+    return {
+        "samples": len(dataset),
+        "names": [name[:MAX_NAME_LENGTH] for name in sketches],
+        "kinds": [each.kind for each in sketches.values()],
+        "fields": [each.projections for each in sketches.values()],
+    }
 
 
 def sketch_of_order(indices: Sequence[Any]) -> list[int]:
@@ -65,22 +79,23 @@ class Rows:
         return tuple(getattr(each, "iloc", each)[index] for each in self._arrays)
 
 
-def _sketch_indices(dataset: Any, loader: Any) -> dict[str, list[int] | None]:
+def _sketch_indices(dataset: Any, loader: Any) -> dict[str, Field]:
     sampler = getattr(loader, "sampler", None)
     subset = dataset if isinstance(dataset, Subset) else sampler.sampler if isinstance(sampler, ShardSampler) else None
     indices = getattr(subset, "indices", None)
-    return {} if indices is None else {"the indices of its subset": _project(_numbers(indices))}
+    return {} if indices is None else {"the indices of its subset": Field("fixed", _project(_numbers(indices)))}
 
 
-def _sketch_samples(dataset: Any, loader: Any) -> dict[str, list[int] | None]:
+def _sketch_samples(dataset: Any, loader: Any) -> dict[str, Field]:
     count = min(SAMPLES, len(dataset))
     samples = _read(dataset, [index * len(dataset) // count for index in range(count)] * READS, loader)
-    sketches: dict[str, list[int] | None] = {}
+    sketches: dict[str, Field] = {}
     for name in dict.fromkeys(name for each in samples[:count] for name in each):
         values = [each.get(name, np.zeros(0)) for each in samples]
         reads = [np.concatenate(values[at : at + count]) for at in range(0, len(samples), count)]
         is_random = not all(np.array_equal(each, reads[0]) for each in reads)
-        sketches[name] = None if is_random else _project(reads[0])
+        kind = "inputs" if not LABELS.search(name) else "fixed" if all(len(each) == 1 for each in values) else "labels"
+        sketches[name] = Field(kind, None if is_random else _project(reads[0]))
     return sketches
 
 

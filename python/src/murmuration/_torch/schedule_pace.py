@@ -1,0 +1,96 @@
+"""Fits a learning rate schedule that was sized for the unsplit loader to the shorter epochs."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable
+from typing import Any
+
+import torch
+
+from .._core.logging import info
+from .schedulers import advance_to, count_of
+
+MAX_EPOCHS = 1000
+
+
+class SchedulePace:
+    """Advances a scheduler by a whole epoch's steps in each of the peer's epochs.
+
+    The length of a schedule may be a number of epochs by chance. If the loop outlasts those epochs, the scheduler is
+    therefore put back to the loop's own count, and still ends with the loop.
+    """
+
+    def __init__(self, scheduler: Any, whole: int, own: int, steps: int) -> None:
+        """`whole` and `own` are the batches of an epoch before and after the split. The loop begins at `steps`."""
+        self.scheduler = scheduler
+        self.is_active = False
+        self._whole, self._own = whole, own
+        self._length = _planned_length(scheduler, whole)
+        self._optimizer_steps = 0
+        # The count that the scheduler would have without this class, and the one that it had after the last step.
+        self._position, self._count = steps, 0
+
+    def after_step(self) -> None:
+        if self._length is None:
+            return
+        self._optimizer_steps += 1
+        count = count_of(self.scheduler)
+        if self._optimizer_steps == 1:
+            self._begin(count)
+            return
+        # One that is stepped once per epoch needs no help, and a lambda may read a length that has been corrected.
+        if not self.is_active and (
+            count == self._count or _planned_length(self.scheduler, self._whole) != self._length
+        ):
+            self._length = None
+            return
+        if not self.is_active:
+            self.is_active = True
+            epochs = f"an epoch now has {self._own} batches instead of {self._whole}"
+            info(f"the scheduler plans {self._length} steps, but {epochs}, so it is advanced faster")
+        self._position += count - self._count
+        target = self._position * self._whole // self._own
+        if target < self._length:
+            advance_to(self.scheduler, target)
+            self._count = count_of(self.scheduler)
+        else:
+            self._rewind()
+
+    def _begin(self, count: int) -> None:
+        self._count = count
+        # A scheduler from a checkpoint has been advanced already.
+        self._position = max(self._position, -(-count * self._own // self._whole))
+        scheduler, optimizer = self.scheduler, self.scheduler.optimizer
+        state = scheduler.state_dict(), [group["lr"] for group in optimizer.param_groups]
+        # The state may hold bound methods.
+        self._first = copy.deepcopy(state, {id(scheduler): scheduler, id(optimizer): optimizer})
+
+    def _rewind(self) -> None:
+        state, rates = self._first
+        self.scheduler.load_state_dict(state)
+        for group, rate in zip(self.scheduler.optimizer.param_groups, rates):
+            group["lr"] = group["lr"].copy_(rate) if torch.is_tensor(rate) else rate
+        advance_to(self.scheduler, self._position)
+        self.is_active, self._length = False, None
+        info("the loop goes on after the epochs of its schedule, so the scheduler follows the loop's steps again")
+
+
+def _planned_length(scheduler: Any, epoch: int, start: int = 0) -> int | None:
+    """Returns the step at which a schedule from `start` on ends, if that is the end of an epoch of `epoch` steps."""
+    if milestones := getattr(scheduler, "_milestones", None):
+        return _planned_length(scheduler._schedulers[-1], epoch, start + milestones[-1])
+    if functions := getattr(scheduler, "lr_lambdas", None):
+        length = _first_zero(functions[0], range(epoch - start % epoch, MAX_EPOCHS * epoch, epoch))
+    else:
+        length = getattr(scheduler, "total_steps", None) or getattr(scheduler, "T_max", None)
+    return start + length if isinstance(length, int) and (start + length) % epoch == 0 else None
+
+
+def _first_zero(factor: Callable[[int], float], steps: range) -> int | None:
+    """Returns the step at which a factor falls to zero, if that is one of these."""
+    try:
+        step = next((step for step in steps if factor(step) <= 1e-12), None)
+        return step if step is not None and factor(step - 1) > max(0, factor(step)) else None
+    except Exception:
+        return None
