@@ -151,10 +151,9 @@ export const PEER_WARNINGS = {
   SCRIPT_DIFFERS: {
     meaning: 'The rest of the swarm runs a different script than this peer, and the run has no `name`.',
   },
-  RUN_FINISHED: { meaning: 'The peer resumed a finished run from its state folder.', level: 'routine' },
   WEIGHTS_REPLACED: {
     meaning:
-      'The weights of [your own checkpoint](../guides/own-loop-recovery.md#your-own-checkpoints) were replaced with weights from a much earlier or much later step. The new weights came from another peer or from the state folder.',
+      'The weights of [your own checkpoint](../guides/own-loop-recovery.md#your-own-checkpoints) were replaced with weights from a much earlier or much later step. The new weights came from another peer, or from a later step in the state folder.',
   },
   FINISH_TIMED_OUT: { meaning: '`finish` reached its timeout, so the peer left with its own replica.' },
   SHARD_TAKEN: { meaning: 'Two peers have the same shard. Give `--shard` to all peers or to none.' },
