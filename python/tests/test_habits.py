@@ -203,11 +203,12 @@ import torch, murmuration
 swarm = murmuration.join(torch.nn.Linear(4, 4))
 print("hash", hash("label"), flush=True)
 swarm.finish()
+assert torch.save is not torch.serialization.save
 torch.save({}, "last.pt")
 """
 
 
-def test_copies_share_their_hash_seed_and_are_warned_before_they_save_to_one_folder(tmp_path):
+def test_copies_share_their_hash_seed_and_save_atomically(tmp_path):
     (tmp_path / "train.py").write_text(SAVING_SCRIPT)
     command = [sys.executable, "-m", "murmuration", "exec", "--peers", "2", "--", sys.executable, "train.py"]
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
@@ -216,9 +217,7 @@ def test_copies_share_their_hash_seed_and_are_warned_before_they_save_to_one_fol
     )
     first, second = (line.split()[-1] for line in ran.stdout.splitlines() if " hash " in line)
     assert first == second
-    assert (ran.stdout + ran.stderr).count("both may save to the same files") == 2, (
-        "once in the log, and once in the summary"
-    )
+    assert torch.load(tmp_path / "last.pt") == {}
     assert not list(tmp_path.glob(".murmuration*"))
 
 

@@ -36,6 +36,6 @@ test("the Python clients' warning codes are registered", () => {
     .filter((file) => file.endsWith('.py'))
     .flatMap((file) => [...readFileSync(new URL(file, folder), 'utf8').matchAll(/warn\(\s*"([A-Z_]+)"/g)])
     .map(([, code]) => code);
-  expect(codes).toContain('FOLDER_SHARED');
+  expect(codes).toContain('GROUP_ALONE');
   expect(Object.keys(PEER_WARNINGS)).toEqual(expect.arrayContaining(codes));
 });

@@ -69,13 +69,10 @@ def train_lora(options):
     return swarm.finish(), bytes_of(model)
 
 
-def test_an_adapter_trains_on_a_sharded_frozen_base(tmp_path, tmp_path_factory, monkeypatch):
+def test_an_adapter_trains_on_a_sharded_frozen_base(tmp_path):
     plain, group = places(2)
     model = with_lora()
-    # Two peers in one working folder would race for its lock, and the loser would warn with FOLDER_SHARED.
-    monkeypatch.chdir(tmp_path)
     with site(3, tmp_path, train_lora, group) as results:
-        monkeypatch.chdir(tmp_path_factory.mktemp("plain"))
         summary = murmuration.join(model, **plain).finish()
         summaries, states = zip(*results(), strict=True)
     assert_agree([summary, *summaries])

@@ -13,7 +13,7 @@ from .._core.arguments import checked, options_of
 from .._core.logging import info
 from .._core.loss_probe import LossProbe, Untrusted
 from .._core.seeds import own_seed
-from .._core.shared_folder import warn_if_shared
+from .atomic_save import make_saves_atomic
 from .averages import MovingAverage
 from .data.sampler import length_of, seed_host_generators
 from .data.split import inner_loader, is_split_by_hand, split_loader
@@ -170,8 +170,8 @@ def join(
     swarm = Swarm(model, optimizers, options, bool(broadcast_buffers), probe, average, group)
     if is_ddp_job and swarm.peers == 1:
         swarm._warn("GROUP_ALONE", f"this process group is the only peer, so nothing is exchanged; {hint}")
-    if swarm.peers > 1 and group.is_leader:
-        warn_if_shared(swarm._cleanup, swarm._warn)
+    if swarm.peers > 1:
+        make_saves_atomic()
     schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
     for each in schedulers:
         follow(swarm._schedule, each)
