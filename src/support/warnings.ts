@@ -16,7 +16,7 @@ export interface WarningKind {
 export const RUN_WARNINGS = {
   SETTINGS_IGNORED: {
     meaning:
-      'A setting has no effect, such as `exchange.density` with the `local-sgd` strategy, or a `simulation` setting with real peers. The message names it.',
+      "One of a scenario's own fields has no effect, such as a `simulation` setting with real peers. The message names it.",
     listsProblems: true,
   },
   FAULTS_SKIPPED: { meaning: 'The run ended before some of its simulated faults were due.' },
@@ -102,7 +102,6 @@ export const PEER_WARNINGS = {
     meaning:
       "The run ended before a learning rate schedule whose length the peer cannot read, such as one that is set by hand. If the schedule's length comes from `len(loader)`, create the scheduler after `join`.",
   },
-  FOLDER_SHARED: { meaning: 'Two copies of a script may save to the same files. Save only if `swarm.is_main`.' },
   GROUP_ALONE: {
     meaning:
       'A DDP job has called `join`, so the whole job counts as a single peer. Call [`join_ddp`](../guides/ddp.md) instead.',
@@ -127,11 +126,6 @@ export const PEER_WARNINGS = {
       'A batch is [split](../guides/backends.md#large-batches) to fit into memory, so batch norm sees fewer samples at a time.',
     level: 'urgent',
   },
-  BATCH_NORM_NON_IID: {
-    meaning:
-      'The peers have different classes, so [batch norm fails](../guides/private-data.md#simulating-sites). Use group or layer norm.',
-    level: 'urgent',
-  },
   GRADIENTS_UNCORRECTED: {
     meaning:
       "The sites' data differs, but this peer has no [control variates](../guides/private-data.md#sites-in-your-own-loop). The message says why. In your own loop, this warning appears in the log and in the result of `finish`, but not in the events.",
@@ -148,16 +142,11 @@ export const PEER_WARNINGS = {
     meaning:
       "This peer's steps have become tiny, so the other peers take over its share of `max_steps`. The cause is a bad batch or the peer's learning rate schedule.",
   },
-  SCRIPT_DIFFERS: {
-    meaning: 'The rest of the swarm runs a different script than this peer, and the run has no `name`.',
-  },
   WEIGHTS_REPLACED: {
     meaning:
       'The weights of [your own checkpoint](../guides/own-loop-recovery.md#your-own-checkpoints) were replaced with weights from a much earlier or much later step. The new weights came from another peer, or from a later step in the state folder.',
   },
   FINISH_TIMED_OUT: { meaning: '`finish` reached its timeout, so the peer left with its own replica.' },
-  SHARD_TAKEN: { meaning: 'Two peers have the same shard. Give `--shard` to all peers or to none.' },
-  DATA_DIFFERS: { meaning: 'Another peer has a different data set.' },
   DATA_SKIPPED: {
     meaning:
       'A [small part of the data](../guides/data.md), or a column that is not an input, is not used. The message says how much, and names the files.',
