@@ -258,6 +258,7 @@ export function createSidecarParts(
     {
       ...components,
       engine,
+      accumulator,
       partitions,
       weights,
       isAccelerated,

@@ -27,7 +27,7 @@ test('every error code is documented', () => {
   const codes = [...source.matchAll(/code: '(\w+)'/g)].map(([, code]) => code);
   expect(codes.length).toBeGreaterThan(10);
   const page = readReference('events.md');
-  for (const code of codes) expect(page).toMatch(new RegExp(`^\\| \`${code}\` \\| [12] \\|`, 'm'));
+  for (const code of codes) expect(page).toMatch(new RegExp(`^\\| \`${code}\` \\| [124] \\|`, 'm'));
 });
 
 test("the Python clients' warning codes are registered", () => {

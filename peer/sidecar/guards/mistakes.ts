@@ -76,10 +76,10 @@ export class Mistakes {
   }
 
   /** Call if the loop has never changed its weights. Throws CONFIG_INVALID if it has trained others instead. */
-  onUnchanged(): void {
+  onUnchanged(isSumZero: boolean): void {
     const { members, metrics } = this.#node;
-    // A loop may take empty steps to follow peers that train.
-    const isUntrained = [...members.all()].every(({ status }) => !status?.loop?.sketch);
+    // A loop may take empty steps to follow peers that train, or that load weights.
+    const isUntrained = isSumZero && [...members.all()].every(({ status }) => !status?.loop?.sketch);
     const hasIdled = isUntrained && metrics.counters.localSteps >= MIN_IDLE_STEPS;
     if (this.#observed.has('model-optimizer') || !(hasIdled || this.#observed.has('copy-optimizer'))) return;
     const problem = 'the loop has trained, but never changed the weights that it passed to join';

@@ -4,6 +4,7 @@ import { chunksOf, intersects, type Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import { type SlicedTask, timed } from '../../../src/support/sliced-task.ts';
 import type { Clock } from '../../../src/system/clock.ts';
+import type { Accumulator } from '../../accumulator/accumulator.ts';
 import type { StepScaling } from '../../accumulator/step-scaling.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { Collected } from '../../sync/collect-entries.ts';
@@ -40,6 +41,7 @@ export function syncDepthOf(isAccelerated: boolean): number {
 
 export interface LoopSyncComponents {
   readonly engine: Engine;
+  readonly accumulator: Accumulator;
   readonly clock: Clock;
   readonly partitions: PartitionSync;
   /** Whether the loop's weights are on an accelerator. */
@@ -271,9 +273,11 @@ export class LoopSync {
     if (this.#hasChanged && !this.#jumps.hasClassifiedFirst && !hasStreamed)
       this.#partitions.flusher.addJump({ low: 0, high: this.#parameters });
     if ([...node.members.all()].length === 0) return;
-    const { mistakes } = this.#components.status;
+    const { accumulator, status } = this.#components;
+    const { mistakes } = status;
     if (!hasSteps && !hadBaseline && this.#jumps.hasBaseline) mistakes.onUncountedChange();
-    else if (!this.#hasChanged && this.#beginsAtStart) mistakes.onUnchanged();
+    else if (!this.#hasChanged && this.#beginsAtStart)
+      mistakes.onUnchanged(accumulator.sum.values.every((value) => value === 0));
   }
 
   /** Lets the guard judge the upload that has ended. Throws TRAINING_DIVERGED. */

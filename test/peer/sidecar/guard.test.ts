@@ -152,7 +152,7 @@ describe('weights that move far', () => {
       const initOf = (shard: number) => ({ state: `state${shard}` });
       const loops = await world.joinAll(3, initOf);
       await Promise.all(loops.map((loop) => loop.train(250, noisyStep(loop, 0.1, shift)).then(() => loop.finish())));
-      const resumed = await world.join('p0', { peers: 1, shard: 0, ...initOf(0) });
+      const resumed = await world.join('p0', { peers: 1, shard: 0, step: 250, ...initOf(0) });
       await resumed.train(1, () => {});
       const late = await world.join('late', { peers: 2, shard: 1, join: 'p0' });
       for (const { weights } of [...loops, resumed, late])
