@@ -3,7 +3,7 @@ import type { LogLevel } from '../../runner/sidecar/loop-log.ts';
 import { type Responses, SIDECAR_PROTOCOL_VERSION } from '../../runner/sidecar/messages.ts';
 import { type ChunkSlots, TransferBuffer } from '../../runner/sidecar/transfer-buffer.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import { BufferFile } from './buffer-file.ts';
+import { BufferFile, type BufferStorage, fileStorage } from './buffer-file.ts';
 import { releaseResources, resourcesOf } from './live-swarms.ts';
 import { describeTensor, LoopModel } from './loop-model.ts';
 import { type LayersModelLike, listTensors } from './loop-tensors.ts';
@@ -108,11 +108,13 @@ export function joinSwarm<Batch>(options: JoinOptions<Batch>): Promise<Swarm> {
 export interface SidecarHost {
   connect(log: Readonly<Record<LogLevel, (line: string) => void>>): SidecarLink;
   openSlots(opening: Responses['open']): ChunkSlots;
+  openStorage(): BufferStorage;
 }
 
 const childProcess: SidecarHost = {
   connect: (log) => new SidecarClient(log),
   openSlots: ({ buffer }) => new TransferBuffer(buffer),
+  openStorage: () => fileStorage,
 };
 
 export async function joinThrough(host: SidecarHost, options: JoinOptions): Promise<Swarm> {
@@ -169,7 +171,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
     const overwrites = new OverwriteCheck();
     await overwrites.around(weights, () => transfer!.download('weights', weights));
     await loopModel.remember();
-    const buffers = await BufferFile.open(joined.state, () => listTensors({ model, tensors }));
+    const buffers = await BufferFile.open(host.openStorage(), joined.state, () => listTensors({ model, tensors }));
     const parts = { buffers, client, transfer, overwrites, model: loopModel, weightNames: opening.regions.weights };
     const stopFitting = () => {
       if (model !== undefined) model.stopTraining = true;

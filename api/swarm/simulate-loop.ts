@@ -13,6 +13,7 @@ import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { type JoinOptions, joinThrough, type SidecarHost } from './join-swarm.ts';
 import { resolveSimulation, type SimulateOptions } from './simulate.ts';
 import type { Swarm } from './swarm-handle.ts';
+import { virtualStorage } from './virtual-storage.ts';
 
 const RELAY = 'relay';
 
@@ -92,6 +93,7 @@ export function joinOn(machine: LoopMachine): SimulatedJoin {
   const host: SidecarHost = {
     connect: (log) => machine.connect({ write: (level, line) => log[level](line), createSlots: slotsInMemory }),
     openSlots: () => machine.sidecar!.slots,
+    openStorage: () => virtualStorage(machine.sidecar!),
   };
   return ({ shard: _shard, listen: _listen, state: _state, onInfo = () => {}, ...given }) =>
     joinThrough(host, { ...given, onInfo });

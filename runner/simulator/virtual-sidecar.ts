@@ -6,7 +6,7 @@ import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
 import type { Coding } from '../../scenarios/resolution/simulation.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { Mutex } from '../../src/support/mutex.ts';
-import { sleep } from '../../src/system/clock.ts';
+import { type Clock, sleep } from '../../src/system/clock.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import { type LogLevel, LoopLog } from '../sidecar/loop-log.ts';
 import type { LoopOptions } from '../sidecar/loop-options.ts';
@@ -68,6 +68,11 @@ export class VirtualSidecar {
     this.#components = components;
     this.#place = place;
     this.#client = client;
+  }
+
+  /** The disk and the clock of its machine. */
+  get machine(): { readonly disk: Disk; readonly clock: Clock } {
+    return { disk: this.#components.disk, clock: this.#components.simulator.clock };
   }
 
   get slots(): ChunkSlots {

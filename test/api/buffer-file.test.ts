@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { BufferFile } from '../../api/swarm/buffer-file.ts';
+import { BufferFile, fileStorage } from '../../api/swarm/buffer-file.ts';
 import { listTensors } from '../../api/swarm/loop-tensors.ts';
 
 test('buffers are restored with the checkpoint that they belong to, and only then', async () => {
@@ -12,12 +12,12 @@ test('buffers are restored with the checkpoint that they belong to, and only the
   const tensors = () => listTensors({ tensors: { mean } }).map((each) => ({ ...each, role: 'buffer' as const }));
   for (const isRestored of [false, true, true]) {
     mean.fill(0);
-    const file = await BufferFile.open({ folder, isRestored }, tensors);
+    const file = await BufferFile.open(fileStorage, { folder, isRestored }, tensors);
     mean[0]!++;
     await file!.save();
   }
   expect([[...mean], await readdir(folder)]).toEqual([[3, 0], ['buffers.mur']]);
   mean.fill(0);
-  await BufferFile.open({ folder, isRestored: false }, tensors);
+  await BufferFile.open(fileStorage, { folder, isRestored: false }, tensors);
   expect([[...mean], await readdir(folder)]).toEqual([[0, 0], []]);
 });

@@ -5,7 +5,7 @@ import { drawJob } from '../campaign/exit-codes/draw-job.ts';
 import { successRates } from '../campaign/exit-codes/success-rate.ts';
 
 /** A small part of what `npm run simulate -- --exit-codes` does. Each of these has once exited with 0 and a wrong model. */
-const SEEDS = [98, 99, 107, 124, 178, 183];
+const SEEDS = [13, 98, 99, 107, 124, 178, 183];
 
 test('a job that exits with 0 has saved a good model, and most jobs do', async () => {
   const failures: Failure[] = [];
@@ -15,6 +15,16 @@ test('a job that exits with 0 has saved a good model, and most jobs do', async (
     tally.push(...(await runExitCodeCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null })).tally);
   expect(failures).toEqual([]);
   expect(successRates(tally).filter(({ isEnough }) => !isEnough)).toEqual([]);
+});
+
+test('a preempted loop with a buffer gives the same trace every time', async () => {
+  const traceOf = async () => {
+    const lines: string[] = [];
+    const seeds = { first: 107, count: 1, step: 1 };
+    await runExitCodeCampaign({ seeds, onFailure: () => {}, trace: (line) => lines.push(line) });
+    return lines;
+  };
+  expect(await traceOf()).toEqual(await traceOf());
 });
 
 test('a product that refuses all scenarios does not pass', () => {

@@ -1,6 +1,7 @@
 import { tensor, tidy, variable } from '@tensorflow/tfjs-core';
 import { joinThrough, type SidecarHost } from '../../../api/swarm/join-swarm.ts';
 import { slotsInMemory } from '../../../api/swarm/simulate-loop.ts';
+import { virtualStorage } from '../../../api/swarm/virtual-storage.ts';
 import { bytesOf } from '../../../peer/accumulator/region.ts';
 import { VirtualSidecar } from '../../../runner/simulator/virtual-sidecar.ts';
 import { useCpuBackend } from '../../support/cpu-backend.ts';
@@ -66,7 +67,7 @@ function hostOf(job: DrawnJob, { site, simulator, machine, disk, join, kill, emi
     { write() {}, createSlots: slotsInMemory },
   );
   kill.addEventListener('abort', () => sidecar.kill());
-  return { connect: () => sidecar, openSlots: () => sidecar.slots };
+  return { connect: () => sidecar, openSlots: () => sidecar.slots, openStorage: () => virtualStorage(sidecar) };
 }
 
 /** The network's parameters as the variables of a layers model, which is the only way to give the client a buffer. */
