@@ -73,7 +73,9 @@ describeOnHosts('murmur launch over OpenSSH with a greeting', () => {
       onTestFinished(() => launch.destroy());
       const { status, stdout, stderr } = await launch.ended;
 
-      expect(trained ? [0, 3] : [1], stderr).toContain(status);
+      // One of two peers is no majority, unless the other had finished when its link was cut.
+      const isCutOff = trained && (JSON.parse(stdout) as Summary).peers[0]!.cutOff;
+      expect(isCutOff ? [4] : trained ? [0, 3] : [1], stderr).toContain(status);
       expect(stderr).toContain('root@10.0.0.3:2222');
       expect(await filesIn(join(folder, 'healthy', RUNS)), stderr).toEqual([]);
       const originals = await filesIn(join(folder, 'healthy/originals'));
