@@ -113,13 +113,13 @@ test('a lone peer keeps its variables, leaks no tensor, and resumes from its sta
   await swarm.finish();
   expect([w.arraySync(), frozen.arraySync(), tf.memory().numTensors]).toEqual([[[1.5, 2.5]], 5, count]);
 
-  const diverging = await join({ tensors: { w, frozen }, state });
+  const diverging = await join({ tensors: { w, frozen }, state, step: 1 });
   w.assign(tf.tensor2d([[Number.NaN, 0]]));
   expect(await errorOf(diverging.finish())).toMatch(/^TRAINING_DIVERGED w: /);
   expect(await errorOf(diverging.step())).toMatch(/has left the swarm/);
 
   w.assign(tf.zeros([1, 2]));
-  expect((await join({ tensors: { w, frozen }, state })).steps).toBe(1);
+  expect((await join({ tensors: { w, frozen }, state, step: 1 })).steps).toBe(1);
   expect(w.arraySync()).toEqual([[1.5, 2.5]]);
 });
 
