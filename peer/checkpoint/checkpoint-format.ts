@@ -4,6 +4,7 @@ import { packTuple } from '../../protocols/flat-tuple.ts';
 import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
 import { decodeDescription, encodeDescription } from '../../protocols/tensors/messages.ts';
 import { countField, hexField } from '../../protocols/tuples.ts';
+import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import { PIECE_BYTES, piecesOf, type ReadableBytes, sectionOf } from '../../src/support/spool.ts';
 import {
@@ -59,10 +60,15 @@ const headSchema = z.tuple([
   formerOriginsField,
   countField,
   countField,
-  // Since version 5: the data's digest, the elapsed time, and the sizes of the methods' states.
+  // Since version 5: the data's digest, the elapsed time, the sizes of the methods' states, the skew and the missed steps.
   z.string().max(MAX_DIGEST_LENGTH).nullable().optional(),
   z.number().min(0).nullable().optional(),
   z.tuple([countField, countField]).optional(),
+  z.number().min(0).nullable().optional(),
+  z
+    .array(z.tuple([countField, countField]))
+    .max(MAX_PEERS)
+    .optional(),
 ]);
 
 /** The part of a checkpoint that the accumulator provides. */
@@ -141,6 +147,7 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
     head.dataDigest ?? null,
     run.kind === 'manifest' ? (run.elapsedMs ?? null) : null,
     [methods.strategy.length, methods.learner.length],
+    ...(head.absences ? [head.absences.skew, head.absences.missedSteps] : []),
   ]);
   const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32BE(packed.length);
@@ -160,12 +167,21 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
 function openCurrent(file: ReadableBytes): Checkpoint {
   const { fields, body } = splitHead(file, headSchema);
   const [digest, described, shard, rounds, samples, samplesOfOthers, [round, drawn, atMs], ...rest] = fields;
-  const [abandoned, returned, parameters, optimizerSize, dataDigest, elapsedMs, methodSizes = [0, 0]] = rest;
+  const [abandoned, returned, parameters, optimizerSize, dataDigest, elapsedMs, methodSizes = [0, 0], ...more] = rest;
+  const [skew = null, missedSteps] = more;
   const run: SavedRun =
     digest === null
       ? { kind: 'loop', description: decodeDescription(described) }
       : { kind: 'manifest', digest, json: Buffer.from(described).toString(), ...(elapsedMs && { elapsedMs }) };
-  const head = { run, shard, rounds, samples, samplesOfOthers, ...(dataDigest && { dataDigest }) };
+  const head = {
+    run,
+    shard,
+    rounds,
+    samples,
+    samplesOfOthers,
+    ...(dataDigest && { dataDigest }),
+    ...(missedSteps && { absences: { skew, missedSteps } }),
+  };
   const [learnerAt, restAt] = [methodSizes[0], methodSizes[0] + methodSizes[1]];
   if (restAt > body.length) throw invalidCheckpoint('state', 'is truncated');
   const methods = { strategy: sectionOf(body, 0, learnerAt), learner: sectionOf(body, learnerAt, restAt) };

@@ -6,6 +6,7 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import { PIECE_BYTES, type ReadableBytes } from '../../src/support/spool.ts';
+import type { SavedAbsences } from '../membership/site-absences.ts';
 
 /** The most floats of optimizer state per parameter. It bounds the size of a checkpoint. */
 export const MAX_STATE_PER_PARAMETER = 4;
@@ -41,6 +42,8 @@ export interface CheckpointHead {
   readonly samples: number;
   /** The last known sample counts of the other peers. */
   readonly samplesOfOthers: readonly (readonly [PeerName, number])[];
+  /** Omitted before version 5. */
+  readonly absences?: SavedAbsences | undefined;
 }
 
 /** Where a learner stands. An own loop keeps track of that itself. */

@@ -15,6 +15,7 @@ import {
 } from '../checkpoint/checkpoint-store.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
+import type { SiteAbsences } from '../membership/site-absences.ts';
 import type { Counters } from '../progress/counters.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 
@@ -30,6 +31,7 @@ export interface CheckpointerComponents {
   readonly store: CheckpointStore | null;
   readonly swarm: SwarmClock;
   readonly counters: Counters;
+  readonly absences: Pick<SiteAbsences, 'save' | 'restore'>;
   readonly reporter: EventReporter;
   /** Awaited between the slices of a long operation. */
   readonly pause?: (() => Promise<void>) | undefined;
@@ -97,7 +99,8 @@ export class Checkpointer {
     if (found === null) return info;
     requireSameData(found.head.dataDigest, this.#dataDigest, store.place);
     checkRestartLimit(info.vector, this.#init.peer, store.place);
-    const { rounds, samples, samplesOfOthers } = found.head;
+    const { rounds, samples, samplesOfOthers, absences } = found.head;
+    if (absences !== undefined) this.#components.absences.restore(absences);
     counters.rounds = rounds;
     swarm.recordOwn(samples);
     for (const [name, count] of samplesOfOthers) swarm.recordSecondhand(name, count);
@@ -156,13 +159,13 @@ export class Checkpointer {
 
   /** Creates a checkpoint and starts writing it. */
   async #make(store: CheckpointStore): Promise<void> {
-    const { clock, accumulator, swarm, counters } = this.#components;
+    const { clock, accumulator, swarm, counters, absences } = this.#components;
     const { run, shard, everyMs } = this.#init;
     const startMs = clock.nowMs();
     this.#nextMs = startMs + everyMs;
     const progress = { rounds: counters.rounds, samples: swarm.own, samplesOfOthers: [...swarm.ofOthers()] };
     const head = { ...progress, run: run.describe(), shard: shard.number, dataDigest: this.#dataDigest };
-    const encoding = accumulator.checkpoint(head);
+    const encoding = accumulator.checkpoint({ ...head, absences: absences.save() });
     const written = encoding.then(
       (checkpoint) => this.#write(store, checkpoint, progress.rounds, startMs),
       () => {},

@@ -8,6 +8,7 @@ import type { OwnLoopRun } from '../events/events.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
 import { ForwarderChoice } from '../forwarding/forwarder-choice.ts';
 import { ShardCoverage } from '../membership/shard-coverage.ts';
+import { SiteAbsences } from '../membership/site-absences.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import { RoundPlanner, type RoundPlannerInit } from '../planner/round-planner.ts';
 import { SendAllowance } from '../planner/send-allowance.ts';
@@ -54,6 +55,8 @@ export class Engine {
   readonly #completion: Completion;
   readonly #forwarder: Forwarder;
   readonly #choice: ForwarderChoice;
+  readonly #absences: SiteAbsences;
+  #isFinishing = false;
 
   constructor(components: EngineComponents, init: EngineInit) {
     const { network, clock, accumulator, checkpoints: store = null, yieldThread: pause } = components;
@@ -73,6 +76,7 @@ export class Engine {
         isStopped: this.#completion.isStopped,
         capacity: this.planner.announcedCapacity,
         forwarder: this.planner.forwarder?.name,
+        absentShards: this.#isFinishing ? this.#absences.forgotten() : undefined,
       }),
     });
     const { metrics, reporter, exchange } = node;
@@ -92,8 +96,9 @@ export class Engine {
       { ...metrics, clock, reporter, source, budget: () => forwarder.ownBudget },
       { ...planning, parameters, batchSize: config.batchSize, logBytes, isGossip: exchange.fingerTable !== null },
     );
+    const absences = new SiteAbsences({ members: node.members, shard, steps: () => this.steps }, config);
     const checkpoints = new Checkpointer(
-      { ...metrics, clock, accumulator, store, reporter, pause },
+      { ...metrics, clock, accumulator, store, reporter, pause, absences },
       { run, peer: identity.peer, shard, parameters, everyMs: 1000 * checkpointSeconds },
     );
     const allowance = new SendAllowance(clock, { budget: planning.budget, logBytes });
@@ -101,7 +106,7 @@ export class Engine {
     this.planner = planner;
     this.uplink = new Uplink({ node, clock, planner, allowance }, parameters);
     this.rounds = new RoundDriver(
-      { node, clock, host: accumulator, planner, uplink: this.uplink, checkpoints },
+      { node, clock, host: accumulator, planner, uplink: this.uplink, checkpoints, absences },
       config,
     );
     this.#components = components;
@@ -114,6 +119,7 @@ export class Engine {
     });
     this.#completion = new Completion({ node, clock, rounds: this.rounds }, config.peers);
     this.#forwarder = forwarder;
+    this.#absences = absences;
     const onChange = () => {
       reporter.emit({ type: 'forwarding', forwarder: planner.forwarder?.name ?? null });
       node.announce();
@@ -174,12 +180,23 @@ export class Engine {
 
   /** Ends the run together with the other peers. See `Completion.finish`. */
   finish(options: FinishOptions): Promise<Completeness> {
+    this.#isFinishing = true;
     return this.#completion.finish(options);
   }
 
   /** Returns to training after `finish`. */
   resume(): void {
+    this.#isFinishing = false;
     this.#completion.resume();
+  }
+
+  /** Returns the shards whose data the final model lacks, in ascending order. Call after `finish`. */
+  missingShards(): number[] {
+    // A peer cannot tell what happened while it was away, so it also takes the word of the others, if it trusts them.
+    const others = this.#init.config.maxUpdateNorm === null ? [...this.node.members.all()] : [];
+    const announced = others.flatMap(({ status }) => status?.absentShards ?? []);
+    const shards = new Set([...this.coverage.missing(), ...this.#absences.forgotten(), ...announced]);
+    return [...shards].sort((a, b) => a - b);
   }
 
   /** Leaves while the other peers keep training. See `Completion.leave`. */

@@ -6,6 +6,7 @@ import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import { SKEWED_LABELS } from '../accumulator/shard-conflict.ts';
 import type { Member } from '../membership/member.ts';
+import type { SiteAbsences } from '../membership/site-absences.ts';
 import type { PlannedRound, RoundPlanner } from '../planner/round-planner.ts';
 import type { TrainedRound } from '../progress/counters.ts';
 import type { Checkpointer } from './checkpointer.ts';
@@ -26,6 +27,7 @@ export interface RoundDriverComponents {
   readonly planner: RoundPlanner;
   readonly uplink: Uplink;
   readonly checkpoints: Checkpointer;
+  readonly absences: SiteAbsences;
 }
 
 /** The state of the swarm at the start of a round. */
@@ -105,13 +107,14 @@ export class RoundDriver {
 
   /** Records the steps of the current round. */
   end(round: TrainedRound): void {
-    const { node, clock, planner } = this.#components;
+    const { node, clock, planner, absences } = this.#components;
     const { swarm, delays, counters } = node.metrics;
     const { localSteps, computeMs } = round;
     if (round.discarded !== undefined) node.reporter.discarded(node.shard.number, round.discarded);
     delays.round(clock.nowMs() - this.#beganMs);
     counters.round(round, clock.nowMs());
     swarm.trained(round.samples);
+    absences.advance(localSteps, round.skew);
     if (!planner.isPinned) node.metrics.bottleneck.round(planner.limit);
     planner.isSkewed = (round.skew ?? 0) >= SKEWED_LABELS;
     planner.recordSteps(computeMs / localSteps, round.pausedMs ?? 0);

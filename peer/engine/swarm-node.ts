@@ -61,7 +61,14 @@ export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'cre
   /** Returns the parts of the status message that depend on training. */
   readonly progress: () => Pick<
     Status,
-    'confirmedAtSamples' | 'compressionStart' | 'conflict' | 'replica' | 'loop' | 'capacity' | 'forwarder'
+    | 'confirmedAtSamples'
+    | 'compressionStart'
+    | 'conflict'
+    | 'replica'
+    | 'loop'
+    | 'capacity'
+    | 'forwarder'
+    | 'absentShards'
   > & {
     readonly isStopped: boolean;
   };

@@ -135,7 +135,7 @@ export interface PeerReport extends ReportedScores {
   readonly complete?: boolean | undefined;
   /** Whether this peer ended without a majority of the swarm in reach, so that its model is not a shared result. */
   readonly cutOff?: boolean | undefined;
-  /** The shards with data of their own on which no peer has trained. Omitted if there are none. */
+  /** The shards with data of their own that had no peer, or that are non-IID and had none at the end. Omitted if there are none. */
   readonly missingShards?: readonly number[] | undefined;
   /**
    * Only for an own loop: whether it ended with the `shared` model, with one that `differs` outside the shared sum, or

@@ -116,7 +116,7 @@ export class Peer {
     const { file, replicaBytes } = saved;
     const denseBytes = 4 * config.totalParameters;
     const rest = { ...completeness, file, replicaBytes, denseBytes, invalidMessages: reporter.invalidMessages };
-    const missingShards = this.#components.learner.traits.coversShards ? [] : this.engine.coverage.missing();
+    const missingShards = this.#components.learner.traits.coversShards ? [] : this.engine.missingShards();
     const { isCompressed } = scores;
     if (isCompressed === false) this.#warnOfUnfinishedCompression();
     const sumState = await this.#components.learner.host.sumState();

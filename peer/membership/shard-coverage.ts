@@ -26,6 +26,10 @@ export function formatShards(shards: readonly number[]): string {
   return `${shards.length === 1 ? 'shard' : 'shards'} ${formatList(shards.map(String))}`;
 }
 
+export function describeMissing(shards: readonly number[]): string {
+  return `no peer has trained on ${formatShards(shards)} until the end of the run, so the model lacks that data`;
+}
+
 /** Tracks the planned shards on which nobody has trained. */
 export class ShardCoverage {
   readonly #components: ShardCoverageComponents;

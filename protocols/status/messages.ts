@@ -5,6 +5,7 @@ import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, hexField, MAX_COUNT, peerNameField, vectorField } from '../tuples.ts';
 import {
   SKETCH_VALUES,
+  STATUS_MAX_ABSENT_SHARDS,
   STATUS_MAX_ACCUSED,
   STATUS_MAX_ADDRESSES,
   STATUS_MAX_BYTES,
@@ -141,12 +142,18 @@ export interface Status {
   readonly siteSamples?: number | undefined;
   /** Whether the run has reached `limits.seconds`. Omitted if it has not. */
   readonly isOvertime?: boolean | undefined;
+  /** See `SiteAbsences.forgotten`. Omitted if empty, and before the peer finishes. */
+  readonly absentShards?: readonly number[] | undefined;
   readonly loop?: LoopStatus | undefined;
 }
 
 const VERSION = 5;
 export const CONFLICT_LEVELS = 4;
 const FLOAT_BYTES = 4;
+const shardField = z
+  .int()
+  .min(0)
+  .max(MAX_PEERS - 1);
 const batchSizeField = z.number().min(1).max(MAX_COUNT).nullable();
 const scheduleField = z
   .tuple([countField, z.int().min(1).max(MAX_PEERS), countField, batchSizeField])
@@ -210,12 +217,7 @@ const schema = z.tuple([
     .int()
     .min(0)
     .max(peerStates.length - 1),
-  z
-    .number()
-    .int()
-    .min(0)
-    .max(MAX_PEERS - 1)
-    .nullable(),
+  shardField.nullable(),
   countField,
   countField,
   countField,
@@ -241,7 +243,8 @@ const schema = z.tuple([
     .optional(),
   countField.nullable().optional(),
   countField.nullable().optional(),
-  z.literal(1).optional(),
+  z.literal(1).nullable().optional(),
+  z.array(shardField).max(STATUS_MAX_ABSENT_SHARDS).optional(),
 ]);
 
 /** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
@@ -259,6 +262,7 @@ export function encodeStatus(status: Status): Uint8Array {
     status.compressionStart ?? null,
     status.siteSamples ?? null,
     status.isOvertime ? 1 : null,
+    status.absentShards ?? [],
   ];
   const present = 1 + optional.findLastIndex((field) => (Array.isArray(field) ? field.length > 0 : field !== null));
   const name = peerOf(origin);
@@ -315,7 +319,7 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
   const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], ...more] = rest;
-  const [loop, capacity, forwarder, conflict, replica, compressionStart, siteSamples, overtime] = more;
+  const [loop, capacity, forwarder, conflict, replica, compressionStart, siteSamples, overtime, absentShards] = more;
   const origin = `${author}/${incarnation}`;
   const addresses = addressPrefixes.map((prefix) => prefix + author);
   const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
@@ -330,6 +334,7 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
     ...(compressionStart && { compressionStart }),
     ...(siteSamples && { siteSamples }),
     ...(overtime && { isOvertime: true }),
+    ...(absentShards?.length && { absentShards }),
   };
   return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...optional };
 }

@@ -1,6 +1,6 @@
 import type { Failure } from '../../../src/support/errors.ts';
 import type { PeerReport } from '../../events/events.ts';
-import { formatShards } from '../../membership/shard-coverage.ts';
+import { describeMissing } from '../../membership/shard-coverage.ts';
 
 /** Returns the error with which `finish` ends if the final model is that of only a part of the swarm, or else null. */
 export function partialResult(
@@ -10,7 +10,7 @@ export function partialResult(
   if (model === 'own' || (!cutOff && missingShards === undefined)) return null;
   const problem = cutOff
     ? 'this peer has ended apart from the majority of the swarm, so its model is not a shared result'
-    : `no peer has trained on ${formatShards(missingShards!)}, so the model lacks that data`;
+    : describeMissing(missingShards!);
   const kept = state === null ? 'the model is still in memory' : `the model is still in memory, and in ${state}`;
   const fix = cutOff
     ? 'restore the connection, and start all peers again'

@@ -1,9 +1,5 @@
 import type { Members } from '../../membership/members.ts';
-
-/** From this skew on, a model that trains on without a site forgets what it has learned from that site. */
-const MIN_SKEW = 0.5;
-/** Loops of equal length end within this many steps of each other, or within a pass if that is longer. */
-const GRACE_STEPS = 8;
+import { FORGETTING_SKEW, GRACE_STEPS } from '../../membership/site-absences.ts';
 
 /** Ends the training on non-IID shards once one of them has finished, so that the others cannot take over the model. */
 export class FinishedSite {
@@ -23,7 +19,7 @@ export class FinishedSite {
   advance(steps: number, skew: number, passSteps: number): void {
     if (this.#laterSteps !== null) {
       this.#laterSteps += steps;
-      this.isOver ||= this.#skew >= MIN_SKEW && this.#laterSteps >= Math.max(GRACE_STEPS, passSteps);
+      this.isOver ||= this.#skew >= FORGETTING_SKEW && this.#laterSteps >= Math.max(GRACE_STEPS, passSteps);
     } else if (this.#members.everyLive(({ status, samples }) => !status?.loop?.final || samples === 0)) {
       this.#skew = skew;
     } else {

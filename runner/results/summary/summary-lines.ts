@@ -1,4 +1,4 @@
-import { formatShards } from '../../../peer/membership/shard-coverage.ts';
+import { describeMissing } from '../../../peer/membership/shard-coverage.ts';
 import {
   formatBytes,
   formatCount,
@@ -113,7 +113,7 @@ function cutOffLines(peers: readonly PeerSummary[]): SummaryLine[] {
 
 function missingLines(peers: readonly PeerSummary[]): SummaryLine[] {
   const shards = representativePeers(peers).find(({ missingShards }) => missingShards)?.missingShards;
-  return shards ? [['missing', `no peer has trained on ${formatShards(shards)}, so the model lacks that data`]] : [];
+  return shards ? [['missing', describeMissing(shards)]] : [];
 }
 
 function earlyExitLines({ peers, vectorsEqual }: RunSummary): SummaryLine[] {

@@ -166,7 +166,7 @@ class Membership:
 
         Raises:
             MurmurationError: With the code `SWARM_INCOMPLETE`, if this peer was cut off, or if a site with its own data
-                never trained. The model can still be saved.
+                was missing. The model can still be saved.
         """
         summary = self._finish(None if timeout is None else checked("timeout", timeout))
         self._leave("the run has finished")

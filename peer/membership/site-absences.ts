@@ -1,0 +1,92 @@
+import { STATUS_MAX_ABSENT_SHARDS } from '../../protocols/status/constants.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import { contributes, type Member } from './member.ts';
+import type { Members } from './members.ts';
+import type { OwnShard } from './shard-assignment.ts';
+
+/** From this skew on, a model that trains on without a site forgets what it has learned from that site. */
+export const FORGETTING_SKEW = 0.5;
+/** The others may take this many steps without a site, which is also how far apart loops of equal length end. */
+export const GRACE_STEPS = 8;
+/** The skew shows after all sites have taken about this many steps together. */
+const MEASURING_STEPS = 20;
+/** In a large swarm, it is normal that a smaller part of the sites is away. */
+const MIN_ABSENT_SHARE = 1 / 4;
+
+/** What a checkpoint keeps of `SiteAbsences`. */
+export interface SavedAbsences {
+  /** See `LoopFairness.skew`. Null until it has been measured. */
+  readonly skew: number | null;
+  /** Pairs of a shard and the steps that it has yet to make up. */
+  readonly missedSteps: readonly (readonly [number, number])[];
+}
+
+export interface SiteAbsencesComponents {
+  readonly members: Members;
+  readonly shard: OwnShard;
+  /** Returns the steps that this peer has taken, including those before any restart. */
+  readonly steps: () => number;
+}
+
+/** Finds the non-IID sites that were away at the end of the training, so that the model has forgotten their data. */
+export class SiteAbsences {
+  readonly #components: SiteAbsencesComponents;
+  readonly #config: Pick<SwarmConfig, 'peers' | 'batchSize'>;
+  #skew: number | null = null;
+  /** For each shard, the steps that this peer has taken without it, less those since it has returned. */
+  #missedSteps = new Map<number, number>();
+  /** The shards that have missed more than `GRACE_STEPS`, and have not yet been back for as long. */
+  #absent = new Set<number>();
+  #jointSteps = 0;
+
+  constructor(components: SiteAbsencesComponents, config: Pick<SwarmConfig, 'peers' | 'batchSize'>) {
+    this.#components = components;
+    this.#config = config;
+  }
+
+  /** Call after each round. `skew` is undefined if the exchange does not measure it. */
+  advance(roundSteps: number, skew: number | undefined): void {
+    const { members, shard: own } = this.#components;
+    const { peers, batchSize } = this.#config;
+    const present = new Set(
+      [...members.all()].flatMap((member) => (this.#isPresent(member) ? member.status!.shard : [])),
+    );
+    present.add(own.number);
+    for (let shard = 0; shard < peers; shard++) {
+      const missed = (this.#missedSteps.get(shard) ?? 0) + (present.has(shard) ? -roundSteps : roundSteps);
+      if (missed > 0) this.#missedSteps.set(shard, missed);
+      else this.#missedSteps.delete(shard);
+      if (missed > GRACE_STEPS) this.#absent.add(shard);
+      else if (missed <= 0) this.#absent.delete(shard);
+    }
+    this.#jointSteps = this.#missedSteps.size === 0 ? this.#jointSteps + roundSteps : 0;
+    // A low skew proves nothing while a site is away or has hardly trained, or just after a restart.
+    const isMeasured =
+      this.#jointSteps >= MEASURING_STEPS && members.everyLive(({ samples }) => samples >= MEASURING_STEPS * batchSize);
+    if (skew !== undefined && (isMeasured || skew >= FORGETTING_SKEW)) this.#skew = skew;
+  }
+
+  /** Returns the forgotten shards by this peer's count. If the skew is unknown, those that have missed most of the run. */
+  forgotten(): number[] {
+    if (this.#skew !== null && this.#skew < FORGETTING_SKEW) return [];
+    const allowed = this.#skew === null ? this.#components.steps() / 2 : 0;
+    const shards = [...this.#absent].filter((shard) => this.#missedSteps.get(shard)! > allowed);
+    return shards.length < MIN_ABSENT_SHARE * this.#config.peers ? [] : shards.slice(0, STATUS_MAX_ABSENT_SHARDS);
+  }
+
+  save(): SavedAbsences {
+    return { skew: this.#skew, missedSteps: [...this.#missedSteps].filter(([shard]) => this.#absent.has(shard)) };
+  }
+
+  restore({ skew, missedSteps }: SavedAbsences): void {
+    this.#skew = skew;
+    this.#missedSteps = new Map(missedSteps.filter(([shard]) => shard < this.#config.peers));
+    this.#absent = new Set(this.#missedSteps.keys());
+  }
+
+  /** A site that returns makes up for its absence only from its first step on. */
+  #isPresent({ live, status }: Member): boolean {
+    if (status?.loop?.final) return true;
+    return live && contributes(status) && !(status!.state === 'ready' && this.#absent.has(status!.shard!));
+  }
+}
