@@ -10,6 +10,7 @@ import threading
 from collections.abc import Hashable, Iterable, Mapping
 from typing import Any, Protocol
 
+from . import exit_status
 from .logging import warn
 
 _PLACE = ("listen", "join", "relay", "invite", "shard")
@@ -19,6 +20,8 @@ class _Member(Protocol):
     def _before_exit(self) -> None: ...
 
     def _leave(self, reason: str) -> None: ...
+
+    def _abandon(self, reason: str) -> None: ...
 
 
 _live: dict[_Member, frozenset[Hashable]] = {}
@@ -56,7 +59,8 @@ def _leave_all() -> None:
         # After an exception, its traceback is the better explanation.
         if not hasattr(sys, "last_value"):
             swarm._before_exit()
-        swarm._leave("the script has ended")
+        swarm._abandon("the script has ended")
+    exit_status.fail_if_unsaved()
 
 
 if hasattr(os, "register_at_fork"):

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import TracebackType
 from typing import Any, SupportsFloat, TypedDict, TypeVar
 
-from . import live_swarms
+from . import exit_status, live_swarms
 from .arguments import checked, score_batches
 from .departure import Departure
 from .errors import MurmurationError
@@ -102,6 +102,7 @@ class Membership:
         self._cleanup = contextlib.ExitStack()
         self._cleanup.callback(self._evaluation.release_signals)
         self._is_untrusted = probe is not None
+        self._state: dict[str, Any] | None = None
         # The leader has one if there is a state folder.
         self._state_file: StateFile | None = None
 
@@ -216,6 +217,16 @@ class Membership:
                 self._cleanup.close()
                 live_swarms.unregister(self)
 
+    def _abandon(self, reason: str) -> None:
+        """Leaves outside of any call of the script, so a failed last checkpoint has to fail the process instead."""
+        with self._leaving:
+            if self._has_left:
+                return
+            self._leave(reason)
+            failure = None if self._syncs.peer is None else self._syncs.peer.sidecar.save_failure
+            if failure is not None and self._state is not None and self._summary is None:
+                exit_status.record(self._state["folder"], failure)
+
     def _save_state(self, is_last: bool = False) -> None:
         if self._state_file is None or (problem := self._state_file.save()) is None:
             return
@@ -261,7 +272,9 @@ class Membership:
             joined = self._syncs.join(options, broadcast_buffers)
         self.shard, self.peers, self.steps = joined["shard"], joined["peers"], joined["step"]
         self._share: tuple[int, int] = (joined["share"]["index"], joined["share"]["count"])
-        self._state: dict[str, Any] | None = joined["state"]
+        self._state = joined["state"]
+        if self._state is not None:
+            exit_status.forget(self._state["folder"])
         self._earlier_steps: int = joined["earlierSteps"]
         self.addresses, self.done = joined["addresses"], joined["done"]
         self.is_main = self.shard == 0 and self._site.is_leader

@@ -47,6 +47,6 @@ class RunningFit:
                 stack = [] if top is None else [frame for frame, _ in traceback.walk_stack(top)]
                 misses = 0 if self._frame in stack else misses + 1
                 if misses == CONFIRMATIONS:
-                    swarm._leave("fit has raised an exception")
+                    swarm._abandon("fit has raised an exception")
 
         threading.Thread(target=watch, name="murmuration-fit", daemon=True).start()

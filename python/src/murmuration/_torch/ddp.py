@@ -87,7 +87,7 @@ def _handle_of(current: Callable[[], Swarm], wrappers: Sequence[DistributedDataP
     def leave() -> None:
         if not (swarm := current())._has_left:
             swarm._before_exit()
-            swarm._leave("the script has dropped its model")
+            swarm._abandon("the script has dropped its model")
 
     def on_dropped() -> None:
         # The garbage collector may run in a worker of a data loader, or in a thread that the departure waits for.

@@ -1,0 +1,46 @@
+"""Fails the process if a last checkpoint could not be written, and there was no call that could raise the error."""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from .errors import MurmurationError
+
+FAILURE = 1
+
+_unsaved: dict[str, MurmurationError] = {}
+
+
+def record(folder: str, failure: MurmurationError) -> None:
+    _unsaved[folder] = failure
+
+
+def forget(folder: str) -> None:
+    """Call it when a later peer takes over the state folder."""
+    _unsaved.pop(folder, None)
+
+
+def fail_if_unsaved() -> None:
+    """Call it from an exit handler."""
+    for failure in _unsaved.values():
+        print(f"murmuration: {failure.code}: {failure}", file=sys.stderr)
+    # After an exception, the process fails anyway.
+    if _unsaved and not hasattr(sys, "last_value"):
+        vars(sys)["_murmuration_exit"] = _FailingExit()
+
+
+class _FailingExit:
+    """An exit handler cannot set the status, and `os._exit` in it would skip the other handlers and lose buffered
+    writes. Python clears `sys` after all other modules, so an attribute of it can end the process when that is safe.
+    """
+
+    def __init__(self) -> None:
+        self._exit, self._status = os._exit, FAILURE
+
+    def __del__(self) -> None:
+        self._exit(self._status)
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_unsaved.clear)
