@@ -167,6 +167,8 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if has_schedule(self._optimizer) and (is_shared or missed > 0):
             is_resumed = "step" in self._options or swarm.progress != options["step"]
             self._own_schedule = OptimizerSchedule(self.model, self._optimizer, swarm, options["step"], is_resumed)
+        if fit is not None and self._split is not False and batches.holds_arrays(fit.epoch_iterator):
+            swarm._record_data(fit.epoch_iterator, batches.sample_count(fit.epoch_iterator))
         if swarm.peers > 1 and self._split is not False:
             self._deal(swarm, fit and fit.epoch_iterator)
         return swarm

@@ -11,7 +11,7 @@ from .._core.arguments import options_of, require_known
 from .._core.loss_probe import LossProbe
 from .._core.membership import Membership
 from .._core.seeds import own_seed, seed_python
-from .._core.share import Splitter
+from .._core.share import Splitter, sample_count
 from . import model_file
 from .backend import Backend, Model
 from .buffer_file import restore_buffers
@@ -60,7 +60,8 @@ class ArraySwarm(Membership):
         self._join(held, options, has_buffers)
         if self._state is not None:
             with self._requesting():
-                self._state_file = restore_buffers(self._state, self._weights)
+                self._state_files.append(restore_buffers(self._state, self._weights))
+                self._open_data_record(self._state, options)
         self._correction_hint = "add gradients = swarm.correct(gradients) before the optimizer's update"
         self._splitter = Splitter(split, *self._share)
         if seed is not None:
@@ -79,7 +80,9 @@ class ArraySwarm(Membership):
             seed: The seed of the shuffle, which must be the same on all peers.
         """
         self._shares_data = True
-        return self._splitter.split(data, more, seed)
+        share = self._splitter.split(data, more, seed)
+        self._record_data(data, sample_count(data))
+        return share
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Writes the model to a `.mur` file without loss, for `load`. After `finish`, a compressed replica is small."""

@@ -14,6 +14,7 @@ from typing import Any, SupportsFloat, TypedDict, TypeVar
 
 from . import exit_status, live_swarms
 from .arguments import checked, score_batches
+from .data_record import DataRecord, Sketch
 from .departure import Departure
 from .errors import MurmurationError
 from .evaluation import Evaluation, Pooled, Scores, checked_scores
@@ -103,8 +104,9 @@ class Membership:
         self._cleanup.callback(self._evaluation.release_signals)
         self._is_untrusted = probe is not None
         self._state: dict[str, Any] | None = None
-        # The leader has one if there is a state folder.
-        self._state_file: StateFile | None = None
+        # Only the leader has these, if there is a state folder.
+        self._state_files: list[StateFile] = []
+        self._data_record: DataRecord | None = None
 
     @property
     def progress(self) -> int:
@@ -209,7 +211,7 @@ class Membership:
             try:
                 # In the middle of a sync or an evaluation, the model is not the loop's own.
                 if not (self._is_busy or self._ended.is_set() or self._evaluation.is_open):
-                    self._save_state(is_last=True)
+                    self._save_state(self._state_files, is_last=True)
                 self._end_training()
                 if self._syncs.peer is not None:
                     self._syncs.peer.close(reason)
@@ -227,12 +229,25 @@ class Membership:
             if failure is not None and self._state is not None and self._summary is None:
                 exit_status.record(self._state["folder"], failure)
 
-    def _save_state(self, is_last: bool = False) -> None:
-        if self._state_file is None or (problem := self._state_file.save()) is None:
+    def _save_state(self, files: Iterable[StateFile], is_last: bool = False) -> None:
+        problems = [problem for each in files if (problem := each.save()) is not None]
+        if not problems:
             return
-        self._warn("STATE_UNUSABLE", problem)
+        self._warn("STATE_UNUSABLE", problems[0])
         if is_last and self._syncs.peer is not None:
-            self._syncs.peer.sidecar.save_failure = MurmurationError("SAVE_FAILED", problem)
+            self._syncs.peer.sidecar.save_failure = MurmurationError("SAVE_FAILED", problems[0])
+
+    def _open_data_record(self, state: Mapping[str, Any], options: Mapping[str, Any], ranks: int = 1) -> None:
+        self._data_record = DataRecord(state, ranks, has_own_checkpoint=options.get("step", 0) > 0)
+
+    def _record_data(self, source: object, samples: int, sketch: Callable[[], Sketch | None] = lambda: None) -> None:
+        """Call it with data that is being split. Raises an error if the state folder holds a run on other data."""
+        if self._data_record is None or samples == 0 or self._ended.is_set():
+            return
+        with self._requesting():
+            self._data_record.add(source, samples, sketch)
+        if self._data_record.file not in self._state_files:
+            self._state_files.append(self._data_record.file)
 
     def _before_exit(self) -> None:
         """Runs if the script ends without an error while this peer is still a member."""
@@ -295,8 +310,7 @@ class Membership:
             self._syncs.advance(steps)
         self._schedule.advance(self.steps, self._syncs.unsynced_steps + self._syncs.streaming_steps)
         self.done = self.done or self._schedule.is_complete
-        if self._state_file is not None and self._state_file.count(steps):
-            self._save_state()
+        self._save_state([each for each in self._state_files if each.count(steps)])
         self._steps_after_done += self.done
         if self._steps_after_done == STEPS_AFTER_DONE:
             warn("the run is over, and the other peers are waiting for this one; end the loop once swarm.done is true")
@@ -357,7 +371,7 @@ class Membership:
             self._evaluation.end()
             self._end_training()
             result = self._syncs.finish(timeout, best, self._shares_data)
-        self._save_state()
+        self._save_state(self._state_files)
         self.is_main = result["isMain"] and self._site.is_leader
         summary, self._grids = result["summary"], result["grids"]
         self._best_loss = result["bestLoss"]

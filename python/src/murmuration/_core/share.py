@@ -5,7 +5,7 @@ from __future__ import annotations
 import numbers
 import random
 import weakref
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence, Sized
 from typing import Any
 
 from .arguments import checked
@@ -119,6 +119,16 @@ class Splitter:
             raise ValueError(f"the arrays must have one length, but have {[len(each) for each in arrays]}")
         shares = (self._split_one(each, seed)[:] for each in arrays)
         return tuple(tuple(share) if isinstance(each, tuple) else share for each, share in zip(arrays, shares))
+
+
+def sample_count(data: Any) -> int:
+    """Returns 0 for a stream, and for a plain sequence, which a loop may build anew from its step or of its batches."""
+    if isinstance(data, (list, tuple, range)) or not (isinstance(data, Sized) and hasattr(data, "__getitem__")):
+        return 0
+    try:
+        return len(data)
+    except (TypeError, NotImplementedError):
+        return 0
 
 
 def _holds_inputs_and_labels(data: Any) -> bool:

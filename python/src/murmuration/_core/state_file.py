@@ -39,7 +39,7 @@ class StateFile:
 
     def __init__(self, state: Mapping[str, Any], name: str, write: Callable[[BinaryIO], None]) -> None:
         """Takes the `state` of the response to `join`."""
-        self._path = Path(state["folder"], name)
+        self.path = Path(state["folder"], name)
         self._is_restored: bool = state["isRestored"]
         self._write = write
         self._steps = 0
@@ -49,12 +49,12 @@ class StateFile:
         """Returns None if there is no file that belongs to the peer's checkpoint."""
         try:
             if not self._is_restored:
-                self._path.unlink(missing_ok=True)
-            return read(self._path) if self._path.exists() else None
+                self.path.unlink(missing_ok=True)
+            return read(self.path) if self.path.exists() else None
         except Exception as error:
             problem = f"is corrupt or was written by a later release ({type(error).__name__})"
-            hint = "delete this file to resume with only the weights"
-            raise MurmurationError("STATE_UNUSABLE", f"{self._path}: {problem}; {hint}") from error
+            hint = "delete this file to resume without it"
+            raise MurmurationError("STATE_UNUSABLE", f"{self.path}: {problem}; {hint}") from error
 
     def count(self, steps: int) -> bool:
         """Returns whether the file is due after these steps."""
@@ -65,18 +65,18 @@ class StateFile:
         """Replaces the file atomically, if the loop has taken a step. Returns the problem if that fails."""
         if self._steps == 0:
             return None
-        began, draft = time.monotonic(), self._path.with_suffix(".draft")
+        began, draft = time.monotonic(), self.path.with_suffix(".draft")
         try:
             with open(draft, "wb", opener=lambda path, flags: os.open(path, flags, 0o600)) as file:
                 self._write(file)
                 file.flush()
                 os.fsync(file.fileno())
-            draft.replace(self._path)
+            draft.replace(self.path)
         # `torch.save` reports a failed write as a RuntimeError.
         except (OSError, RuntimeError) as error:
             with contextlib.suppress(OSError):
                 draft.unlink()
-            return f"{self._path}: cannot be written ({error}); free up disk space, or use another state folder"
+            return f"{self.path}: cannot be written ({error}); free up disk space, or use another state folder"
         finally:
             self._next_seconds = began + max(INTERVAL_SECONDS, MIN_INTERVAL_RATIO * (time.monotonic() - began))
         return None

@@ -179,6 +179,7 @@ def join(
         if not is_split_by_hand(loader):
             swarm._refuse_shared_records("loader", "omit loader")
             swarm._shares_data = True
+        swarm._record(loader)
         batches = length_of(loader)
         split_loader(loader, *swarm._share, seed or 0)
         swarm._check_data(loader, loader)

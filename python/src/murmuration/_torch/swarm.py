@@ -14,12 +14,13 @@ from .._core.errors import MurmurationError
 from .._core.loss_probe import LossProbe
 from .._core.membership import Membership, Summary
 from .._core.peer import BestModel
-from .._core.share import Splitter
+from .._core.share import Splitter, sample_count
 from . import departures, model_file
 from .averages import MovingAverage
 from .data.data_check import DataCheck
-from .data.data_sketch import Rows
-from .data.split import inner_loader, split
+from .data.data_sketch import Rows, sketch_of
+from .data.sampler import length_of
+from .data.split import inner_loader, is_stream, split
 from .gradient_hook import GradientHook
 from .group import Group
 from .loop_state import LoopState
@@ -85,7 +86,7 @@ class Swarm(Membership):
         self._loop_state: LoopState | None = None
         if self._state is not None:
             with self._requesting():
-                self._resume(self._state, group, has_own_checkpoint=options.get("step", 0) > 0)
+                self._resume(self._state, group, options)
         self._privacy.reseed()
         self._privacy.account_for(self._earlier_steps)
         self._splitter = Splitter(split, *self._share)
@@ -113,6 +114,7 @@ class Swarm(Membership):
             self._refuse_shared_records("split", "do not split them again")
         share = self._splitter.split(data, more, seed)
         self._shares_data |= not self._privacy.is_active
+        self._record(data, *(more if isinstance(share, tuple) else ()))
         self._check_data(Rows([data, *more]) if isinstance(share, tuple) else data, share)
         self._track(share)
         return share
@@ -133,12 +135,24 @@ class Swarm(Membership):
         model_file.save(self._module, path, self._summary["fingerprint"] if self._summary else "", self._grids)
         self._after_saving(path)
 
-    def _resume(self, state: dict[str, Any], group: Group, has_own_checkpoint: bool) -> None:
-        copies, schedule = self._weights.copies, self._schedule
+    def _resume(self, state: dict[str, Any], group: Group, options: dict[str, Any]) -> None:
+        copies, schedule, has_own_checkpoint = self._weights.copies, self._schedule, options.get("step", 0) > 0
         loop = LoopState(state, self._model, copies, group, lambda: schedule.progress, has_own_checkpoint)
         self._loop_state = self._counter.loop_state = loop
-        self._state_file = loop.file if group.is_leader else None
         self._cleanup.callback(loop.release)
+        if group.is_leader:
+            self._state_files.append(loop.file)
+            self._open_data_record(state, options, group.size)
+
+    def _record(self, data: Any, *arrays: Any) -> None:
+        """See `_record_data`. `arrays` are split together with `data`. Private records leave no trace."""
+        loader = inner_loader(data)
+        if self._privacy.is_active or (loader is not None and is_stream(loader)):
+            return
+        if loader is None:
+            self._record_data(data, sample_count(data), lambda: sketch_of(Rows([data, *arrays]) if arrays else data))
+        else:
+            self._record_data(loader.dataset, length_of(loader.dataset), lambda: sketch_of(loader))
 
     def _track(self, data: Any) -> None:
         """Makes a loader resume where it was. A private one has no order, and its every step adds noise."""

@@ -72,6 +72,7 @@ class JoiningCallback:
             return
         is_supported = isinstance(loader, DataLoader) and is_splittable(loader)
         if is_supported and not is_stream(loader) and length_of(loader) > 0:
+            swarm._record(loader)
             cycle_loader(loader, *swarm._deal_data(), seed, skipped_batches)
         elif is_supported and is_stream(loader) and self._split:
             split_stream(loader, *swarm._deal_data(), stream_unit)

@@ -1,0 +1,100 @@
+"""Records in the state folder what data a loop has split, so that its checkpoint is not resumed on other data."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import weakref
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any, BinaryIO, TypedDict
+
+from .errors import MurmurationError
+from .state_file import StateFile
+
+FILE = "data.json"
+VERSION = 1
+# As between peers, in peer/sidecar/guards/data-check.ts.
+TOLERANCE = 10
+
+Sketch = Mapping[str, Any]
+"""The `names`, `kinds` and `fields` of a `data` request."""
+
+
+class _Entry(TypedDict):
+    samples: int
+    ranks: int
+    """Each rank of a process group may hold only a part of the data."""
+    fields: dict[str, tuple[str, list[int]]]
+    """The kind and the projections of each field that is not random."""
+
+
+class DataRecord:
+    """The first data of a process must be some data of the earlier ones, since a script may skip a completed phase."""
+
+    def __init__(self, state: Mapping[str, Any], ranks: int, has_own_checkpoint: bool) -> None:
+        """Takes the `state` of the response to `join`."""
+        self.file = StateFile(state, FILE, self._write)
+        self._ranks = ranks
+        # A script with a checkpoint of its own also knows with which data to go on.
+        self._is_checked = not has_own_checkpoint
+        self._entries = self.file.load(_read) or []
+        self._is_first = True
+        self._seen: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
+
+    def add(self, source: object, samples: int, sketch: Callable[[], Sketch | None]) -> None:
+        """Raises `STATE_UNUSABLE` for other data. Only the first data is read, and of any later only the length kept."""
+        if id(source) in self._seen:
+            return
+        with contextlib.suppress(TypeError):
+            self._seen[id(source)] = source
+        is_first, self._is_first = self._is_first, False
+        entry = _Entry(samples=samples, ranks=self._ranks, fields=_fields_of(sketch()) if is_first else {})
+        differences = [_difference(each, entry) for each in self._entries]
+        if is_first and self._is_checked and differences and all(differences):
+            problem = f"holds a run on other data ({differences[0]})"
+            hint = (
+                "restore that data, and seed any random split of it; use an empty state folder for a new run, or "
+                f"delete {self.file.path} to continue this one on the new data"
+            )
+            raise MurmurationError("STATE_UNUSABLE", f"{self.file.path.parent}: {problem}; {hint}")
+        if entry not in self._entries:
+            self._entries.append(entry)
+
+    def _write(self, file: BinaryIO) -> None:
+        file.write(json.dumps({"version": VERSION, "data": self._entries}).encode())
+
+
+def _read(path: Path) -> list[_Entry]:
+    content = json.loads(path.read_bytes())
+    if content["version"] != VERSION:
+        raise ValueError(content["version"])
+    return [
+        _Entry(
+            samples=each["samples"],
+            ranks=each["ranks"],
+            fields={name: (kind, values) for name, (kind, values) in each["fields"].items()},
+        )
+        for each in content["data"]
+    ]
+
+
+def _fields_of(sketch: Sketch | None) -> dict[str, tuple[str, list[int]]]:
+    fields = () if sketch is None else zip(sketch["names"], sketch["kinds"], sketch["fields"])
+    return {name: (kind, values) for name, kind, values in fields if values is not None}
+
+
+def _difference(saved: _Entry, now: _Entry) -> str | None:
+    """Returns only a difference that augmentation cannot explain. That may change inputs, and boxes with them."""
+    if saved["ranks"] != now["ranks"]:
+        return None
+    if saved["samples"] != now["samples"]:
+        return f"it had {saved['samples']:,} samples, and this data has {now['samples']:,}"
+    kinds = {
+        name: kind
+        for name, (kind, values) in now["fields"].items()
+        if name in saved["fields"] and any(abs(a - b) > TOLERANCE for a, b in zip(values, saved["fields"][name][1]))
+    }
+    certain = ("fixed",) if "inputs" in kinds.values() else ("fixed", "labels")
+    names = [name for name, kind in kinds.items() if kind in certain]
+    return f"the difference is in {' and in '.join(names)}" if names else None
