@@ -19,7 +19,8 @@ from ._core.membership import Summary
 from ._core.state_file import planning
 from ._keras import batches
 from ._keras.gradient_hook import GradientHook
-from ._keras.optimizer_schedule import OptimizerSchedule, has_schedule
+from ._keras.optimizer_schedule import OptimizerSchedule, count_of, has_schedule
+from ._keras.optimizer_state import KerasOptimizerState
 from ._keras.pooled_validation import PooledValidation, directions_of, require_same_metric
 from ._keras.running_fit import RunningFit
 from ._keras.variables import Variables, backend_of_keras, require_single_process
@@ -149,8 +150,9 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
             require_same_metric(fit.callbacks, keep_best)
             options = with_direction(options, directions_of(self.model, fit.callbacks, keep_best))
         has_later_fit = bool(state) and os.path.exists(os.path.join(state, f"fit-{self._finished_fits + 2}"))
+        optimizer, own_count = KerasOptimizerState(self.model), count_of(self._optimizer)
         with planning(self.params["epochs"] * (per_epoch or 0) // self._accumulation, has_later_fit):
-            swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model])
+            swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model], optimizer=optimizer)
         self._hook = GradientHook(self.model, variables, swarm)
         swarm._correction_hint = "pass the gradients to Keras's own apply method of model.optimizer"
         if fit is not None:
@@ -166,7 +168,9 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         self._own_schedule = None
         if has_schedule(self._optimizer) and (is_shared or missed > 0):
             is_resumed = "step" in self._options or swarm.progress != options["step"]
-            self._own_schedule = OptimizerSchedule(self.model, self._optimizer, swarm, options["step"], is_resumed)
+            self._own_schedule = OptimizerSchedule(
+                self.model, self._optimizer, swarm, options["step"], own_count, is_resumed
+            )
         if fit is not None and self._split is not False and batches.holds_arrays(fit.epoch_iterator):
             swarm._record_data(fit.epoch_iterator, batches.sample_count(fit.epoch_iterator))
         if swarm.peers > 1 and self._split is not False:

@@ -23,6 +23,7 @@ from ._arrays import model_file
 from ._arrays.backend import Naming, Role, Shape
 from ._arrays.layout import Layout, laid_out
 from ._arrays.mlx_backend import MlxBackend
+from ._arrays.mlx_optimizer import MlxOptimizerState
 from ._arrays.mlx_quantized import describe_quantized, is_quantized, shape_of
 from ._arrays.swarm import ArraySwarm
 from ._core.arguments import JoinOptions
@@ -54,7 +55,7 @@ def join(
 
     Args:
         model: The model. Freeze layers first.
-        optimizer: Its momentum is cleared after a bad step.
+        optimizer: Its momentum is cleared after a bad step. A `state` folder keeps its state.
         scheduler: A schedule, such as `cosine_decay(...)`, that sets the learning rate from `Swarm.progress`. With
             `max_steps`, the optimizer's own schedule is the default.
         ema: A second model that holds a moving average of the weights, and then ends equal on all peers.
@@ -66,7 +67,7 @@ def join(
     if not isinstance(optimizer, optimizers.Optimizer):
         raise TypeError(f"optimizer must be an mlx.optimizers.Optimizer, but got {type(optimizer).__name__}")
     before = None if ema is None else model.trainable_parameters()
-    swarm = Swarm(_Module(model, optimizer, ema), scheduler, layout, options)
+    swarm = Swarm(_Module(model, optimizer, ema), MlxOptimizerState(model, optimizer), scheduler, layout, options)
     if ema is not None:
         ema.update(tree_map(lambda old, new, mean: mean - old + new, before, model.parameters(), ema.parameters()))
     return swarm
@@ -81,9 +82,14 @@ class Swarm(ArraySwarm):
     """A training loop's membership in a swarm. Leaving its `with` block calls `finish`, or `leave` on an exception."""
 
     def __init__(
-        self, module: _Module, scheduler: Callable[[Any], Any] | None, layout: Layout | None, options: Mapping[str, Any]
+        self,
+        module: _Module,
+        state: MlxOptimizerState,
+        scheduler: Callable[[Any], Any] | None,
+        layout: Layout | None,
+        options: Mapping[str, Any],
     ) -> None:
-        super().__init__(MlxBackend(), module, layout, options, held=[module.model], quantized=module.quantized(layout))
+        super().__init__(MlxBackend(), module, layout, options, [module.model], module.quantized(layout), state)
         self._schedules: list[tuple[optimizers.Optimizer, Callable[[Any], Any]]] = []
         for each in module.optimizers if scheduler is not None or self._schedule.max_steps is not None else ():
             # The optimizer would evaluate its schedule at this peer's own step.

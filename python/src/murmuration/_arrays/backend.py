@@ -67,6 +67,17 @@ class Naming:
     """For a mean or variance that the peers pool when they start, its `layer`, `moment` and `samples`."""
 
 
+class OptimizerState(Protocol):
+    def build(self) -> None:
+        """Creates the arrays that the optimizer would create in its first step."""
+
+    def arrays(self) -> dict[str, Any]:
+        """Returns all but the learning rate, which comes from the script. The keys tell kinds of optimizers apart."""
+
+    def store(self, arrays: Mapping[str, Any], later_steps: int) -> None:
+        """`later_steps` lie between these arrays and the weights. They are negative if the weights are older."""
+
+
 class Model(Protocol):
     is_linear: bool
     """Whether the optimizer's steps are proportional to the gradient."""

@@ -13,8 +13,8 @@ from .._core.membership import Membership
 from .._core.seeds import own_seed, seed_python
 from .._core.share import Splitter, sample_count
 from . import model_file
-from .backend import Backend, Model
-from .buffer_file import restore_buffers
+from .backend import Backend, Model, OptimizerState
+from .buffer_file import BufferFile
 from .layout import Layout
 from .split import split
 from .weights import ArrayWeights
@@ -46,6 +46,7 @@ class ArraySwarm(Membership):
         given: Mapping[str, Any],
         held: Iterable[object] = (),
         quantized: Sequence[dict[str, Any]] = (),
+        optimizer: OptimizerState | None = None,
     ) -> None:
         """An earlier peer of this process leaves if it has any of the objects in `held`."""
         require_known(given)
@@ -60,7 +61,8 @@ class ArraySwarm(Membership):
         self._join(held, options, has_buffers)
         if self._state is not None:
             with self._requesting():
-                self._state_files.append(restore_buffers(self._state, self._weights))
+                buffers = BufferFile(self._state, backend, self._weights, optimizer, lambda: self.steps)
+                self._state_files.append(buffers.file)
                 self._open_data_record(self._state, options)
         self._correction_hint = "add gradients = swarm.correct(gradients) before the optimizer's update"
         self._splitter = Splitter(split, *self._share)

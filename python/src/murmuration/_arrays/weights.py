@@ -95,6 +95,9 @@ class ArrayWeights:
             if each.name in changed or each.role == "local"
         }
 
+    def untrained_arrays(self) -> list[Any]:
+        return [each.array for each in self._with_local_buffers()]
+
     def restore_buffers(self, values: Mapping[str, Floats]) -> None:
         tensors = [each for each in self._with_local_buffers() if each.name in values]
         for each in tensors:

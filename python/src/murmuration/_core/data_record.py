@@ -43,7 +43,7 @@ class DataRecord:
         self._seen: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
 
     def add(self, source: object, samples: int, sketch: Callable[[], Sketch | None]) -> None:
-        """Raises `STATE_UNUSABLE` for other data. Only the first data is read, and of any later only the length kept."""
+        """Raises `STATE_UNUSABLE` for other data. Only the first data is read. Of any other, it keeps the length."""
         if id(source) in self._seen:
             return
         with contextlib.suppress(TypeError):

@@ -37,11 +37,17 @@ def planning(steps: float | None, has_later_run: bool = False) -> Iterator[None]
 class StateFile:
     """Only the leader of a site uses it."""
 
-    def __init__(self, state: Mapping[str, Any], name: str, write: Callable[[BinaryIO], None]) -> None:
-        """Takes the `state` of the response to `join`."""
+    def __init__(
+        self,
+        state: Mapping[str, Any],
+        name: str,
+        write: Callable[[BinaryIO], None],
+        can_write: Callable[[], bool] = lambda: True,
+    ) -> None:
+        """Takes the `state` of the response to `join`. Unless `can_write`, the previous file stays."""
         self.path = Path(state["folder"], name)
         self._is_restored: bool = state["isRestored"]
-        self._write = write
+        self._write, self._can_write = write, can_write
         self._steps = 0
         self._next_seconds = 0.0
 
@@ -63,7 +69,7 @@ class StateFile:
 
     def save(self) -> str | None:
         """Replaces the file atomically, if the loop has taken a step. Returns the problem if that fails."""
-        if self._steps == 0:
+        if self._steps == 0 or not self._can_write():
             return None
         began, draft = time.monotonic(), self.path.with_suffix(".draft")
         try:

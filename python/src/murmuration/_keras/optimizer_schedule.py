@@ -14,11 +14,19 @@ def has_schedule(optimizer: Any) -> bool:
     return isinstance(optimizer._learning_rate, keras.optimizers.schedules.LearningRateSchedule)
 
 
+def count_of(optimizer: Any) -> int:
+    return int(optimizer._iterations.numpy())
+
+
 class OptimizerSchedule:
     """Adds the swarm's lead to the count that the schedule gets. Adam's bias correction and checkpoints keep theirs."""
 
-    def __init__(self, model: Any, optimizer: Any, swarm: ArraySwarm, first_step: int, is_resumed: bool) -> None:
-        """`first_step` is the progress that the optimizer's count stands for, unless a checkpoint has set it."""
+    def __init__(
+        self, model: Any, optimizer: Any, swarm: ArraySwarm, first_step: int, own_count: int, is_resumed: bool
+    ) -> None:
+        """`own_count` is the optimizer's count before the state folder replaced it. It stands for the progress
+        `first_step`, unless a checkpoint has set it.
+        """
         # The rate stays in the optimizer, so that a later `fit` continues the schedule.
         is_new = not isinstance(optimizer._get_current_learning_rate, _ShiftedRate)
         if is_new:
@@ -27,11 +35,10 @@ class OptimizerSchedule:
         self._rate, self._swarm = optimizer._get_current_learning_rate, swarm
         # Keras evaluates a schedule at the number of batches, even if it accumulates their gradients.
         self._unit = optimizer.gradient_accumulation_steps or 1
-        count = int(optimizer._iterations.numpy())
-        origin = count + self._rate.shift - first_step * self._unit
+        origin = own_count + self._rate.shift - first_step * self._unit
         if is_resumed and is_new:
             origin = min(0, origin)
-        self._offset = origin - count + swarm.steps * self._unit
+        self._offset = origin - count_of(optimizer) + swarm.steps * self._unit
 
     def update(self) -> None:
         self._rate.set_shift(self._offset + (self._swarm.progress - self._swarm.steps) * self._unit)
