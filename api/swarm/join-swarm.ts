@@ -171,7 +171,8 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
     const overwrites = new OverwriteCheck();
     await overwrites.around(weights, () => transfer!.download('weights', weights));
     await loopModel.remember();
-    const buffers = await BufferFile.open(host.openStorage(), joined.state, () => listTensors({ model, tensors }));
+    const allTensors = () => listTensors({ model, tensors });
+    const buffers = await BufferFile.open(host.openStorage(), joined.state, allTensors, () => model?.optimizer);
     const parts = { buffers, client, transfer, overwrites, model: loopModel, weightNames: opening.regions.weights };
     const stopFitting = () => {
       if (model !== undefined) model.stopTraining = true;
@@ -186,7 +187,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         keepsBest: options.keepBest !== undefined,
         stopFitting,
         resources,
-        allTensors: () => listTensors({ model, tensors }),
+        allTensors,
         warn: log.warning,
         optimizer: () => optimizer ?? optimizerOf(model),
         learningRate: () => Number(model?.optimizer?.getConfig?.()['learningRate']),

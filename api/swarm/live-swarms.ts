@@ -5,6 +5,8 @@ import type { LoopTensor } from './loop-tensors.ts';
 interface Member {
   readonly resources: readonly unknown[];
   readonly leaveBecause: (reason: string) => Promise<void>;
+  /** Leaves, and throws if the last checkpoint fails. Null if the peer writes none to a real disk. */
+  readonly saveAndLeave: ((reason: string) => Promise<void>) | null;
 }
 
 /** The peers of this process that have not left, each with what no other peer can use at the same time. */
@@ -30,8 +32,19 @@ export async function releaseResources(resources: readonly unknown[]): Promise<b
   return holders.length > 0;
 }
 
-export function register(swarm: object, resources: Member['resources'], leaveBecause: Member['leaveBecause']): void {
-  live.set(swarm, { resources, leaveBecause });
+export function register(swarm: object, member: Member): void {
+  live.set(swarm, member);
+  if (member.saveAndLeave !== null) process.off('beforeExit', saveAll).once('beforeExit', saveAll);
+}
+
+/** A script that ends without `leave` waits for its last checkpoints, and fails without them. */
+function saveAll(): void {
+  for (const { saveAndLeave } of live.values()) {
+    saveAndLeave?.('the script has ended').catch((error: Error) => {
+      console.error(`murmuration: ${error.message}`);
+      process.exitCode ||= 1;
+    });
+  }
 }
 
 export function unregister(swarm: object): void {

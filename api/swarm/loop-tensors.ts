@@ -1,5 +1,6 @@
 import type { ModelTensor } from '../../peer/sidecar/model-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { OptimizerLike } from './optimizer-state.ts';
 import {
   type TensorLike,
   type TensorValues,
@@ -14,7 +15,7 @@ export interface LayersModelLike {
     readonly weights: readonly LayerWeight[];
     readonly trainableWeights: readonly LayerWeight[];
   }[];
-  readonly optimizer?: { getClassName(): string; getConfig?(): Readonly<Record<string, unknown>> };
+  readonly optimizer?: OptimizerLike;
   stopTraining?: boolean;
 }
 

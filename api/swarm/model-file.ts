@@ -3,9 +3,11 @@ import { shapeText } from '../../peer/sidecar/model-layout.ts';
 import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
 import { asBytes, type FloatType, isFloatType, toFloats } from '../../src/formats/mur/named/floats.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
+import type { StoredBlock } from '../../src/formats/mur/named/named-file.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { openNamedModelFile, writeNamedModelFile } from '../../src/system/named-model-file.ts';
-import { type LoopTensor, listTensors, type WeightSource } from './loop-tensors.ts';
+import { type LoopTensor, listTensors, sizeOf, type WeightSource } from './loop-tensors.ts';
+import type { StoredTensor } from './optimizer-state.ts';
 
 /** What a file records about the run that a model comes from. */
 export interface SavedRun {
@@ -27,7 +29,7 @@ export async function saveWeights(path: string, all: readonly LoopTensor[], run:
 /** @param isOwn Whether an existing file may be replaced without a backup. */
 export async function writeTensors(
   path: string,
-  all: readonly LoopTensor[],
+  all: readonly Pick<LoopTensor, 'name' | 'shape' | 'outputAxis' | 'read'>[],
   run: SavedRun,
   isOwn: boolean,
 ): Promise<void> {
@@ -52,12 +54,7 @@ export async function writeTensors(
  *   stay as they are.
  */
 export async function loadWeights(source: WeightSource, path: string): Promise<void> {
-  await loadTensors(listTensors(source), path);
-}
-
-/** See `loadWeights`. */
-export async function loadTensors(tensors: readonly LoopTensor[], path: string): Promise<void> {
-  const own = new Map(tensors.map((tensor) => [tensor.name, tensor]));
+  const own = new Map(listTensors(source).map((tensor) => [tensor.name, tensor]));
   const file = await openNamedModelFile(path);
   const stored = new Map(file.tensors.map((tensor) => [tensor.name, tensor]));
   for (const name of new Set([...own.keys(), ...stored.keys()])) {
@@ -72,15 +69,34 @@ export async function loadTensors(tensors: readonly LoopTensor[], path: string):
   const blocks = file.blocks();
   try {
     for (const { name, dtype } of file.tensors) {
-      await own.get(name)!.write(async (values) => {
-        for (let at = 0; at < values.length; ) {
-          const block = toFloats((await blocks.next()).value!.bytes, dtype as FloatType);
-          values.set(block, at);
-          at += block.length;
-        }
-      });
+      await own.get(name)!.write((values) => fill(values, blocks, dtype as FloatType));
     }
   } finally {
     await blocks.return(undefined);
+  }
+}
+
+/** Reads all that `writeTensors` has written. Throws FILE_INVALID. */
+export async function readTensors(path: string): Promise<StoredTensor[]> {
+  const file = await openNamedModelFile(path);
+  const blocks = file.blocks();
+  const tensors: StoredTensor[] = [];
+  try {
+    for (const { name, shape, dtype } of file.tensors) {
+      const values = new Float32Array(sizeOf({ shape }));
+      await fill(values, blocks, dtype as FloatType);
+      tensors.push({ name, shape, read: async () => values });
+    }
+  } finally {
+    await blocks.return(undefined);
+  }
+  return tensors;
+}
+
+async function fill(values: Float32Array, blocks: AsyncGenerator<StoredBlock>, dtype: FloatType): Promise<void> {
+  for (let at = 0; at < values.length; ) {
+    const block = toFloats((await blocks.next()).value!.bytes, dtype);
+    values.set(block, at);
+    at += block.length;
   }
 }

@@ -85,7 +85,10 @@ export class Swarm {
   #closed: Promise<void> | null = null;
   #departure: string | null = null;
 
-  constructor(parts: SwarmParts, { shard, peers, share, addresses, step, next, done, progress }: Responses['join']) {
+  constructor(
+    parts: SwarmParts,
+    { shard, peers, share, addresses, step, next, done, progress, state }: Responses['join'],
+  ) {
     this.shard = shard;
     this.peers = peers;
     this.addresses = addresses;
@@ -97,7 +100,11 @@ export class Swarm {
     this.#synced = progress;
     this.#isMain = shard === 0;
     this.#advance();
-    register(this, parts.resources, (reason) => this.#leaveBecause(reason));
+    register(this, {
+      resources: parts.resources,
+      leaveBecause: (reason) => this.#leaveBecause(reason),
+      saveAndLeave: state === null || parts.isSimulated ? null : (reason) => this.#saveAndLeave(reason),
+    });
     void this.#warnOfUncountedSteps();
   }
 
@@ -274,11 +281,15 @@ export class Swarm {
    *
    * @throws MurmurError with the code SAVE_FAILED if the last checkpoint cannot be written
    */
-  async leave(): Promise<void> {
-    if (this.#closed === null && !this.#isSyncing) await this.#saveBuffers();
-    await this.#leaveBecause('the script called leave');
-    const { saveFailure } = this.#parts.client;
-    if (saveFailure) throw saveFailure;
+  leave(): Promise<void> {
+    return this.#saveAndLeave('the script called leave');
+  }
+
+  async #saveAndLeave(reason: string): Promise<void> {
+    const unsaved = this.#closed === null && !this.#isSyncing ? await this.#saveBuffers() : null;
+    await this.#leaveBecause(reason);
+    const failure = this.#parts.client.saveFailure ?? unsaved;
+    if (failure) throw failure;
   }
 
   #leaveBecause(reason: string): Promise<void> {
@@ -290,12 +301,14 @@ export class Swarm {
     return this.#closed;
   }
 
-  /** Only warns, because the next write may succeed, and the loop still has its model. */
-  async #saveBuffers(): Promise<void> {
-    await this.#parts.buffers?.save().catch((error: Error) => {
+  /** Warns of a failure and returns it, because the next write may succeed, and the loop still has its model. */
+  async #saveBuffers(): Promise<MurmurError | null> {
+    const failure = (await this.#parts.buffers?.save()) ?? null;
+    if (failure !== null) {
       this.#warnings.add('STATE_UNUSABLE');
-      this.#parts.warn(error.message);
-    });
+      this.#parts.warn(failure.message);
+    }
+    return failure;
   }
 
   async #reportRate(learningRate: number): Promise<void> {

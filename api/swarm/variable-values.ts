@@ -79,7 +79,7 @@ export function variableValues(variable: VariableLike): TensorValues {
   };
 }
 
-function upload(values: Float32Array | Int32Array, shape = [values.length]): TensorLike {
+export function upload(values: Float32Array | Int32Array, shape: readonly number[] = [values.length]): TensorLike {
   return engine().makeTensor(values, shape, values instanceof Int32Array ? 'int32' : 'float32');
 }
 

@@ -1,24 +1,21 @@
-import { bytesOf } from '../../peer/accumulator/region.ts';
+import { deserialize, serialize } from 'node:v8';
 import type { VirtualSidecar } from '../../runner/simulator/virtual-sidecar.ts';
 import type { BufferStorage } from './buffer-file.ts';
+
+type Entry = [name: string, shape: readonly number[], values: Float32Array];
 
 /** Keeps buffers on a simulated machine's disk. Real I/O would let virtual time run on, by another amount each time. */
 export function virtualStorage({ machine: { disk, clock } }: VirtualSidecar): BufferStorage {
   return {
     nowMs: () => clock.nowMs(),
     async write(path, tensors) {
-      const values = await Promise.all(tensors.map((tensor) => tensor.read()));
-      await disk.replace(path, Buffer.concat(values.map(bytesOf)));
+      const entries = tensors.map(async (each): Promise<Entry> => [each.name, each.shape, await each.read()]);
+      await disk.replace(path, serialize(await Promise.all(entries)));
     },
-    async load(path, tensors) {
-      let rest = await disk.read(path, Number.POSITIVE_INFINITY);
-      if (rest === null || rest.length === 0) return;
-      for (const tensor of tensors) {
-        await tensor.write(async (values) => {
-          bytesOf(values).set(rest!.subarray(0, values.byteLength));
-          rest = rest!.subarray(values.byteLength);
-        });
-      }
+    async read(path) {
+      const bytes = disk.readNow(path, Number.POSITIVE_INFINITY);
+      const entries: Entry[] = bytes === null || bytes.length === 0 ? [] : deserialize(bytes);
+      return entries.map(([name, shape, values]) => ({ name, shape, read: async () => values.slice() }));
     },
     async remove(path) {
       if (disk.readNow(path, Number.POSITIVE_INFINITY) !== null) await disk.replace(path, new Uint8Array());

@@ -1,0 +1,29 @@
+/** @module-tag slow */
+import { spawnSync } from 'node:child_process';
+import { expect, test } from 'vitest';
+import { Workplace } from './workplace.ts';
+
+const workplace = new Workplace();
+
+const SCRIPT = `
+import { mkdirSync } from 'node:fs';
+import { joinSwarm } from ${JSON.stringify(new URL('../../dist/api/swarm.js', import.meta.url).href)};
+const [state, blocked] = process.argv.slice(1);
+const w = new Float32Array(4);
+const swarm = await joinSwarm({ tensors: { w }, state });
+mkdirSync(state + '/' + blocked);
+w[0] = 0.1;
+await swarm.step();
+`;
+
+test.each([
+  ['checkpoint', 1],
+  ['other', 0],
+])('a script that ends without leaving, and cannot write the file %s, exits with %d', (blocked, expected) => {
+  const args = ['--input-type=module', '--eval', SCRIPT, workplace.path(blocked), blocked];
+  const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  expect([status, stderr.includes('the last checkpoint cannot be written')], stderr).toEqual([
+    expected,
+    expected === 1,
+  ]);
+});
