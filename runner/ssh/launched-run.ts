@@ -6,6 +6,7 @@ import { formatCount } from '../../src/support/format.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { peerEventSchema } from '../events/event-schema.ts';
 import { type PeerMetrics, RunMetrics } from '../events/run-metrics.ts';
+import { isPartial } from '../results/summary/summary.ts';
 import type { Workload } from '../results/workload.ts';
 import type { Entry } from './agent/protocol.ts';
 import { ConnectionWatch } from './connection-watch.ts';
@@ -194,7 +195,10 @@ export class LaunchedRun {
   /** If all hosts are lost before any has ended, the fault may be in this machine's own connection. */
   get #waitsForLostHosts(): boolean {
     const isAnyRunning = this.hosts.some(({ isOver, lost }) => !isOver && lost === null);
-    return this.hasTrained && !this.wasStopped && (isAnyRunning || this.finishedShards.length === 0);
+    // A script that has ended without the lost host exits with SWARM_INCOMPLETE, so it does not count as finished.
+    const hasEnded =
+      this.finishedShards.length > 0 || this.metrics.peers.some(({ report }) => report && isPartial(report));
+    return this.hasTrained && !this.wasStopped && (isAnyRunning || !hasEnded);
   }
 
   #read({ name, shards }: FollowedHost, entry: Entry): void {

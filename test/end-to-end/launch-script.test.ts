@@ -181,7 +181,7 @@ describeOnHosts('murmur launch of a script', () => {
     expect([status, JSON.parse(stdout).peers], stderr).toMatchObject([0, [{ starts: 1 }, { starts: 2 }]]);
   });
 
-  test('restarts on a wiped host, and finishes without one that never returns', async () => {
+  test('restarts on a wiped host, and ends without one that never returns', async () => {
     const running = cluster.launch('--timeout=8', '--json', '--', 'node', 'my loop.mjs');
     await until(() => running.stderr.includes('[1] step 20'));
     const agents = cluster
@@ -194,8 +194,10 @@ describeOnHosts('murmur launch of a script', () => {
     cutOff(cluster.hosts, 'second');
     await until(() => /\[1\] step.*\[1\] arguments.*lost root@10.0.0.3/s.test(running.stderr));
     await workplace.write('enough', '');
-    const { stdout, stderr } = await running.ended;
-    expect(JSON.parse(stdout).peers, stderr).toMatchObject([{ starts: 1, ending: 'finished' }, { starts: 2 }]);
+    const { status, stdout, stderr } = await running.ended;
+    // One of two peers is no majority, so `finish` throws, and the checkpoint is kept.
+    expect([status, JSON.parse(stdout).peers], stderr).toMatchObject([1, [{ starts: 1, cutOff: true }, { starts: 2 }]]);
+    expect(stderr).toContain('the checkpoints of root@10.0.0.2:2222 remain');
     expect(stderr).toContain('cannot reach root@10.0.0.3');
   });
 });
