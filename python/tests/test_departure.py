@@ -38,9 +38,11 @@ def test_an_interrupted_loop_goes_on_in_the_swarm(interrupt_next_sync):
     model = mlp()
     optimizer = sgd(model)
     swarm = murmuration.join(model, optimizer, max_steps=100)
-    interrupt_next_sync(1)
-    with pytest.raises(KeyboardInterrupt):
-        train(model, optimizer, 100)
+    # The first step makes a request of its own, before its sync.
+    for _ in range(2):
+        interrupt_next_sync(1)
+        with pytest.raises(KeyboardInterrupt):
+            train(model, optimizer, 100)
     train(model, optimizer, 100 - swarm.steps)
     assert swarm.done
     summary = swarm.finish()

@@ -54,7 +54,7 @@ def test_full_batch_training_goes_on():
 
 def test_a_loop_that_trains_a_copy_fails_and_one_with_a_rate_of_zero_does_not():
     def peer(place, shard):
-        swarm = murmuration.join(model := mlp(), **place)
+        swarm = murmuration.join(model := mlp(), seed=0, **place)
         trained = copy.deepcopy(model) if shard else model
         train(trained, sgd(trained, lr=0.05 * shard), 40, shard)
         return swarm.finish()

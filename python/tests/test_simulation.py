@@ -66,7 +66,9 @@ loader = torch.utils.data.DataLoader(torch.utils.data.TensorDataset(points, targ
 model = torch.nn.Linear(64, 64)
 optimizer = torch.optim.Adam(model.parameters(), lr=0.01)
 scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, int(sys.argv[1]))
-small = {"sparsity": 0.9, "max_steps": 48} if "small" in sys.argv and os.environ["MURMUR_SHARD"] == "0" else {}
+small = {"max_steps": 48} if "small" in sys.argv else {}
+if small and os.environ["MURMUR_SHARD"] == "0":
+    small["sparsity"] = 0.9
 with murmuration.join(model, optimizer, loader=loader, **small) as swarm:
     for epoch in range(int(sys.argv[1])):
         for inputs, outputs in loader:

@@ -176,13 +176,15 @@ def test_an_iterator_and_data_that_cannot_be_split():
         split({"train": [1, 2]}, 0, 2, seed=0)
 
 
-def test_join_splits_a_loader_in_place_and_warns_of_a_schedule_for_all_of_it(caplog):
+def test_join_splits_a_loader_in_place_and_speeds_up_a_schedule_for_all_of_it(caplog):
     def peer(place):
         model, loader = mlp(), DataLoader(range(SIZE), 4, shuffle=True)
         optimizer = sgd(model)
         scheduler = torch.optim.lr_scheduler.OneCycleLR(optimizer, 0.1, epochs=2, steps_per_epoch=len(loader))
         swarm = murmuration.join(model, optimizer, loader=loader, scheduler=scheduler, **place)
-        train(model, optimizer, 1)
+        for _ in range(2):
+            train(model, optimizer, 1, swarm.shard)
+            scheduler.step()
         return swarm, samples_of(loader)
 
     swarms, shares = zip(*in_threads(peer, places(2)), strict=True)

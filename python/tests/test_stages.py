@@ -54,8 +54,8 @@ def assert_learned(tables):
 def test_a_partition_takes_one_request_with_only_the_touched_rows(requests):
     assert_learned(train_tables())
     ops = [each["op"] for each in requests]
-    assert {*ops[ops.index("exchange") : ops.index("end")]} <= {"exchange", "collect", "upload", "rate"}
-    assert ops.count("rate") == 2
+    assert {*ops[ops.index("exchange") : ops.index("end")]} <= {"exchange", "collect", "upload", "rate", "observe"}
+    assert ops.count("rate") == ops.count("observe") == 2
     assert sum(each.get("region") == "weights" and each["op"] == "upload" for each in requests) == 2
     assert sum(bool(each.get("rows")) for each in requests) > 100
 

@@ -25,7 +25,9 @@ function descent(steps: number, { gainOf = (_shard: number): number => 1, isUntr
       w.set(w.map((value, i) => value + 0.02 * gainOf(shard) * (targetAt(i) - value + 0.02 * random.normal())));
       await swarm.step();
     }
-    return { summary: await swarm.finish(), w, warnings };
+    const isExpelled = isUntrusted && gainOf(shard) < 0;
+    if (isExpelled) await expect(swarm.finish()).rejects.toThrow('apart from the majority');
+    return { summary: isExpelled ? null : await swarm.finish(), w, warnings };
   };
 }
 

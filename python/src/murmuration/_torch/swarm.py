@@ -12,6 +12,7 @@ from torch.utils.data import DataLoader
 
 from .._core.errors import MurmurationError
 from .._core.loss_probe import LossProbe
+from .._core.interrupts import deferred_interrupt
 from .._core.membership import Membership, Summary
 from .._core.peer import BestModel
 from .._core.share import Splitter, sample_count
@@ -176,12 +177,14 @@ class Swarm(Membership):
         if self._data_check is not None or self.peers == 1 or peer is None or self._ended.is_set():
             return
 
+        @deferred_interrupt()
         def post(sketch: dict[str, Any]) -> None:
             with self._requesting():
                 peer.stream.post("data", **sketch)
 
         self._data_check = DataCheck(data, share, post)
 
+    @deferred_interrupt()
     def _observe(self, observation: str) -> None:
         if (peer := self._syncs.peer) is not None:
             with self._requesting():
