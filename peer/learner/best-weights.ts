@@ -1,7 +1,7 @@
 import { isWithin, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
 import type { ReplicatedSum, SumSnapshot } from '../../src/sum/replicated-sum.ts';
 
-/** Keeps the shared sum that had the lowest validation loss. A failed run saves it if the latest weights are worse. */
+/** Keeps the shared sum that had the lowest reference loss. A failed run saves it if the latest weights are worse. */
 export class BestWeights {
   readonly #sum: ReplicatedSum;
   /** The swarm's sample count at the latest evaluation. */
@@ -13,7 +13,7 @@ export class BestWeights {
     this.#sum = sum;
   }
 
-  /** Keeps a copy of the evaluated shared sum if its validation loss is the lowest so far. */
+  /** Keeps a copy of the evaluated shared sum if its reference loss is the lowest so far. */
   offer(loss: number, swarmSamples: number, current: SumSnapshot): void {
     this.swarmSamples = swarmSamples;
     if (!(loss < this.#loss)) return;
@@ -23,7 +23,7 @@ export class BestWeights {
     this.#loss = loss;
   }
 
-  /** Restores the best shared sum if its validation loss is lower than `loss`, or if the current sum has overflowed. */
+  /** Restores the best shared sum if its reference loss is lower than `loss`, or if the current sum has overflowed. */
   restoreIfBetterThan(loss: number): void {
     const isCurrentGood = loss <= this.#loss && isWithin(this.#sum.values, MAX_FIXED_POINT_VALUE);
     if (this.#best !== null && !isCurrentGood) this.#sum.adopt(this.#best);

@@ -137,7 +137,7 @@ export class HostedLearner {
     requireRange(scored.values);
     const shared = { sum: scored.values, offset: this.#copyOffset() };
     const scores = await this.call('evaluate', { shared, scope, swarmSamples });
-    if (scope === 'subset') this.#best.offer(scores.loss, swarmSamples, scored);
+    if (scope === 'subset') this.#best.offer(scores.referenceLoss ?? scores.loss, swarmSamples, scored);
     return { ...scores, fingerprintHolds };
   }
 
@@ -149,8 +149,8 @@ export class HostedLearner {
   /** Restores the best evaluated weights if the current ones are worse. Call it after a failure, just before saving. */
   async rollBack(): Promise<void> {
     const { swarmSamples } = this.#best;
-    const { loss } = await this.call('evaluate', { shared: await this.#readShared(), scope: 'subset', swarmSamples });
-    await this.host.mutex.run(() => this.#best.restoreIfBetterThan(loss));
+    const scores = await this.call('evaluate', { shared: await this.#readShared(), scope: 'subset', swarmSamples });
+    await this.host.mutex.run(() => this.#best.restoreIfBetterThan(scores.referenceLoss ?? scores.loss));
   }
 
   #readShared(): Promise<SharedCopy> {

@@ -79,6 +79,8 @@ export interface Upload {
 
 /** The result of evaluating the shared weights in the form in which they would be saved. */
 export interface ReplicaScores extends Scores {
+  /** See `LearnerScores`. */
+  readonly referenceLoss?: number;
   /** The accuracy of the local weights. Null except in the final evaluation of a task that has an accuracy. */
   readonly latentAccuracy: number | null;
   /** The size that the model file would have, or null if the target does not limit it. */

@@ -128,6 +128,11 @@ export type EvaluationScope = 'subset' | 'whole' | 'final';
 export interface LearnerScores extends Scores {
   /** Whether the whole test set was used. Defaults to false for the `subset` scope, and to true otherwise. */
   readonly whole?: boolean;
+  /**
+   * The loss on fixed training samples, in a `subset` evaluation. A peer that fails saves the weights with the lowest one.
+   * Defaults to `loss`.
+   */
+  readonly referenceLoss?: number;
   /** The accuracy of the local weights, which include the lookahead. */
   readonly latentAccuracy?: number | null;
   /** The size of the model file in bytes. Required only if `target.replicaBytes` is set. */

@@ -123,7 +123,7 @@ export const scenarioSchema = z.strictObject({
         doc: '`split` (the default) divides one data set among the peers. With `own`, each peer reads private data.',
       }),
       testPath: data.shape.testPath.meta({
-        doc: 'With private data, the test set that all peers share. It also defines the columns and scaling of tables and arrays.',
+        doc: 'With private data, the test set that all peers share. It also defines the classes, and the columns and scaling of tables and arrays, including that of a regression target.',
       }),
       classes: data.shape.classes.meta({
         doc: "With private data, all class names. Required if the peers' data is not available when planning.",
@@ -256,7 +256,9 @@ export const scenarioSchema = z.strictObject({
       }),
       samples: evaluation.shape.samples
         .default(2048)
-        .meta({ doc: 'Size of the test subset that is evaluated during training.' }),
+        .meta({
+          doc: 'Size of the test subset that is evaluated during training. An allowed loss is measured on as many training samples.',
+        }),
     })
     .prefault({}),
   target: z

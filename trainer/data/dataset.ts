@@ -57,10 +57,6 @@ export interface Dataset extends DatasetLosses {
    * for `test`, because a model file identifies its data by the first ones.
    */
   readonly firstHeldOut?: Split;
-  /**
-   * The samples used to calibrate batch norm statistics if the training samples are private. The default is `train`.
-   */
-  readonly measured?: Split;
 }
 
 /** A batch of samples in the layout that the compute backends expect. */

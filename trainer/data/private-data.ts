@@ -69,7 +69,6 @@ export async function openPrivateData(
     warnings,
     ...lossesOf([alone, shared]),
     test: shared.test,
-    measured: shared.test,
     digest: shared.digest,
   };
 }

@@ -10,12 +10,15 @@ import type { ModelCompressor, Student } from '../compression/model/model-compre
 import { shrink } from '../compression/model/shrink.ts';
 import { smallestStudent } from '../compression/model/smallest-student.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
-import type { EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
+import { type EvaluationSamples, trainingSamples } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches } from '../data/sampling/minibatches.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { encodeModelFile, usageOfData } from './model-file.ts';
 import type { SharedModel } from './shared-model.ts';
+
+/** Students differ from the original on more samples than its compressed weights do, so they are scored on this many times more. */
+const STUDENT_SAMPLES_FACTOR = 5;
 
 export interface ModelExportComponents {
   readonly weights: LocalWeights;
@@ -83,48 +86,54 @@ export class ModelExport {
     return bytes === undefined || sizeOf(this.#smallest.tensors) <= bytes;
   }
 
-  /** Applies post-training compression if the peer's budget calls for it. `samples` measure the drop in score. */
-  async shrink(samples: EvaluationSamples): Promise<void> {
+  /** Applies post-training compression if the peer's budget calls for it. `test` only tells whether a model meets the target. */
+  async shrink(test: EvaluationSamples): Promise<void> {
     const { loss, student } = this.#components.compressor;
     const of = this.#fingerprint();
     if (this.#smallest?.of === of || this.#isExported) return;
-    if (loss !== undefined) this.#smallest = { of, tensors: await this.#smallestWithin(loss, samples) };
+    if (loss !== undefined) this.#smallest = { of, tensors: await this.#smallestWithin(loss, test) };
     else if (student !== undefined) this.#smallest = { of, tensors: await this.#distilled(student) };
-    else this.#ending = { of, isUnquantized: await this.#omitsCodebooks(samples) };
+    else this.#ending = { of, isUnquantized: await this.#omitsCodebooks(test) };
   }
 
   /** Codebooks that have had no training are used only if the model meets its target with them. */
-  async #omitsCodebooks(samples: EvaluationSamples): Promise<boolean> {
+  async #omitsCodebooks(test: EvaluationSamples): Promise<boolean> {
     const { compressor, model } = this.#components;
-    const { metric, value } = this.#manifest.target;
     if (!compressor.hasUntrainedCodebooks) return false;
-    if (value === null || !compressor.isFinished(this.#values())) return true;
+    if (this.#manifest.target.value === null || !compressor.isFinished(this.#values())) return true;
     restoreTensors(compressor.tensors(this.#values()), model.layout, this.#restored);
-    return (await this.#meritOf(this.#restored, samples.whole)) < merit(value, metric);
+    return !(await this.#meetsTarget(this.#restored, test));
   }
 
   /**
-   * Returns the smallest model whose score drops by at most `loss`: either the compressed weights or a distilled
-   * student. Students differ from the original on more samples, so they are evaluated on the whole test set.
+   * Returns the smallest model whose score on training samples drops by at most `loss`: either the compressed weights or
+   * a distilled student.
    */
-  async #smallestWithin(loss: number, samples: EvaluationSamples): Promise<readonly StoredTensor[]> {
-    const { compressor, model, sizeOf } = this.#components;
+  async #smallestWithin(loss: number, test: EvaluationSamples): Promise<readonly StoredTensor[]> {
+    const { compressor, model, dataset, sizeOf } = this.#components;
+    const { evaluation, seed } = this.#manifest;
     const { student } = compressor;
     const { layout } = model;
-    const shrunk = await this.#shrunk(loss, samples.subset);
+    const random = seededRandom(seed).fork('allowed loss');
+    const shrunk = await this.#shrunk(loss, trainingSamples(dataset, evaluation.samples, random));
     if (student === undefined) return shrunk;
-    const own = await this.#meritOf(this.#values(), samples.whole);
-    const { metric, value } = this.#manifest.target;
-    const target = value === null ? Number.POSITIVE_INFINITY : merit(value, metric);
+    const samples = trainingSamples(dataset, STUDENT_SAMPLES_FACTOR * evaluation.samples, random);
+    const least = (await this.#meritOf(this.#values(), samples)) - loss;
     // If the model has reached the target, a student must reach it too.
-    const least = own >= target ? Math.max(target, own - loss) : own - loss;
+    const hasReached = await this.#meetsTarget(this.#values(), test);
     const toBeat = sizeOf(shrunk);
     const smallest = await smallestStudent(toBeat, async (bytes) => {
       const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } });
       restoreTensors(tensors, layout, this.#restored);
-      return (await this.#meritOf(this.#restored, samples.whole)) >= least ? tensors : null;
+      const isWithin = (await this.#meritOf(this.#restored, samples)) >= least;
+      return isWithin && (!hasReached || (await this.#meetsTarget(this.#restored, test))) ? tensors : null;
     });
     return smallest !== null && sizeOf(smallest) < toBeat ? smallest : shrunk;
+  }
+
+  async #meetsTarget(parameters: Float32Array, test: EvaluationSamples): Promise<boolean> {
+    const { metric, value } = this.#manifest.target;
+    return value !== null && (await this.#meritOf(parameters, test.whole)) >= merit(value, metric);
   }
 
   async #meritOf(parameters: Float32Array, samples: Minibatch): Promise<number> {

@@ -22,7 +22,7 @@ export interface SharedModelInit {
   /** Initial values of all tensors, in fixed point. */
   readonly start: Int32Array;
   readonly unit: number;
-  /** Returns the samples for batch norm statistics. They are the same on all peers, so all export the same model. */
+  /** Returns the samples for batch norm statistics. With shared data, they are the same on all peers. */
   readonly samples: () => Pick<Minibatch, 'count' | 'inputs'>;
 }
 
@@ -69,7 +69,7 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
     return loss;
   }
 
-  /** Returns the inputs of a tensor's layer on the calibration samples, which are the same on all peers. */
+  /** Returns the inputs of a tensor's layer on the calibration samples. */
   async layerInputs(tensor: TensorSlot, parameters: Float32Array): Promise<LayerInputs> {
     const place = this.#compute.layout.tensors.findIndex(({ name }) => name === tensor.name);
     this.#calibration ??= calibrationSubset(this.#samples());

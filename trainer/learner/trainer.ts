@@ -1,5 +1,5 @@
 import type { LearnerInfo } from '../../peer/accumulator/accumulator-client.ts';
-import type { LossProbe } from '../../peer/accumulator/guards/loss-probe.ts';
+import { type LossProbe, typicalLoss } from '../../peer/accumulator/guards/loss-probe.ts';
 import type { StepScaling } from '../../peer/accumulator/step-scaling.ts';
 import type { EvaluationScope, Learner, LearnerScores, LearnerSetup, LocalRound } from '../../peer/learner/learner.ts';
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
@@ -190,10 +190,21 @@ class Trainer implements Learner {
     await this.#clearPruned(this.#compressor.trainableMask());
     this.#export.restore(this.#scratch, isDense);
     const { scores, whole } = await this.#evaluator[scope](this.#scratch);
+    const reference = scope === 'subset' && {
+      referenceLoss: typicalLoss(await this.lossProbe.validation()(this.#scratch)),
+    };
     const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#export.bytes() : null;
     const latentAccuracy = scope === 'final' ? await this.#localAccuracy() : null;
     const warnings = scope === 'final' ? lossWarnings(this.#dataset.lateLosses?.()) : [];
-    return { ...scores, whole, replicaBytes, latentAccuracy, isCompressed, ...(warnings.length > 0 && { warnings }) };
+    return {
+      ...scores,
+      ...reference,
+      whole,
+      replicaBytes,
+      latentAccuracy,
+      isCompressed,
+      ...(warnings.length > 0 && { warnings }),
+    };
   }
 
   save(): Promise<Uint8Array> {

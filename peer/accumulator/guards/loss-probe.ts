@@ -10,3 +10,12 @@ export interface LossProbe {
   /** Draws many small minibatches from this peer's shard, enough for a significance test. */
   trials(): BatchLosses;
 }
+
+/** Returns the mean loss without the worst batch, so that a single outlier cannot decide the result. */
+export function typicalLoss(losses: readonly number[]): number {
+  // A typed array sorts NaN last.
+  const kept = Float64Array.from(losses)
+    .sort()
+    .subarray(0, Math.max(1, losses.length - 1));
+  return kept.reduce((sum, each) => sum + each, 0) / kept.length;
+}

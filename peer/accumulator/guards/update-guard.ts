@@ -3,7 +3,7 @@ import { diverged, isWithin, MAX_FIXED_POINT_VALUE, MAX_MAGNITUDE } from '../../
 import { MurmurError } from '../../../src/support/errors.ts';
 import { formatCount } from '../../../src/support/format.ts';
 import type { Accumulator } from '../accumulator.ts';
-import type { BatchLosses, LossProbe } from './loss-probe.ts';
+import { type BatchLosses, type LossProbe, typicalLoss } from './loss-probe.ts';
 import { Probation } from './probation.ts';
 
 /** An update is probed (its effect on the loss is measured) if its norm exceeds the recent peak norm by this factor. */
@@ -197,15 +197,6 @@ export class UpdateGuard {
     this.#accumulator.readShared(weights);
     return weights;
   }
-}
-
-/** Returns the mean loss without the worst batch, so that a single outlier cannot decide the result. */
-function typicalLoss(losses: readonly number[]): number {
-  // A typed array sorts NaN last.
-  const kept = Float64Array.from(losses)
-    .sort()
-    .subarray(0, Math.max(1, losses.length - 1));
-  return kept.reduce((sum, each) => sum + each, 0) / kept.length;
 }
 
 /** Whether the shard's loss was ordinary before an update, and either does not rise or stays far below the reference loss. */

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { seededRandom } from '../../../src/support/random.ts';
 import type { DataFields } from '../../../trainer/data/data-source.ts';
 import { loadDataset } from '../../../trainer/data/load.ts';
+import { calibrationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { failureOf } from '../../support/failures.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 import { npyBytes } from './arrays/npy-bytes.ts';
@@ -32,6 +34,11 @@ describe('a private table', () => {
       [-0.447, 1, 0, 0],
       [1.342, 0, 1, 1],
     ]);
+  });
+
+  test('supplies the samples for batch norm statistics', async () => {
+    const dataset = await open('table', { 'own.csv': 'age,blood,sick\n35,B,no\n35,A,yes\n', 'shared.csv': shared });
+    expect([...calibrationSamples(dataset, seededRandom(1)).inputs]).toEqual([0, 0, 1, 0, 1, 0]);
   });
 
   test('has its regression target scaled like the shared one', async () => {

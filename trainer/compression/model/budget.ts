@@ -13,10 +13,11 @@ const STUDENT_STEPS = 500;
 /** Distillation is off by default above this many multiply-adds per sample, because it would add minutes to the run. */
 const MAX_DISTILLED_MULTIPLY_ADDS = 2 ** 22;
 
-type Compressed = Pick<Manifest, 'compression' | 'model'> & Partial<Pick<Manifest, 'code' | 'seed'>>;
+type Compressed = Pick<Manifest, 'compression' | 'model'> & Partial<Pick<Manifest, 'code' | 'seed' | 'data'>>;
 
 /** Returns the budget for the peer that trains `shard`, or null if compression is disabled. Throws CONFIG_INVALID. */
-export function budgetOf({ compression, model, code, seed }: Compressed, shard: number): CompressionBudget | null {
+export function budgetOf(manifest: Compressed, shard: number): CompressionBudget | null {
+  const { compression, model, code, seed } = manifest;
   const forShard = <T>(value: T | readonly T[]) => (Array.isArray(value) ? value[shard % value.length] : value) as T;
   const { enabled, goal, density, levels, pruner, quantizer, regularizer, coder, distillation } = compression;
   if (!enabled) return null;
@@ -35,7 +36,7 @@ export function budgetOf({ compression, model, code, seed }: Compressed, shard: 
   // The allowed drop is measured against the uncompressed model, so train without compression.
   if (aim !== null && 'loss' in aim) {
     const isSized = quantizerOf(small.quantizer).round === undefined;
-    const steps = isSized ? (forShard(distillation) ?? defaultSteps({ compression, model })) : 0;
+    const steps = isSized ? (forShard(distillation) ?? defaultSteps(manifest)) : 0;
     return { ...whole, ...aim, ...(steps > 0 && { student: { budget: small, steps } }) };
   }
   const budget = { ...small, ...aim };
@@ -101,9 +102,11 @@ function bestMethod({ topology }: Manifest['model']): Pick<CompressionBudget, 'p
 
 /**
  * Returns the default number of distillation steps. It is 0 for a large model, and also if any peer has a size goal,
- * because that peer would finish much earlier than the others.
+ * because that peer would finish much earlier than the others. With private data, a student would be trained and
+ * scored on one site, and could forget the others unnoticed.
  */
-function defaultSteps({ compression, model }: Compressed): number {
+function defaultSteps({ compression, model, data }: Compressed): number {
+  if (data?.shards === 'own') return 0;
   const areAlike = [compression.goal ?? []].flat().every((goal) => 'loss' in fileGoal(goal));
   return areAlike && modelSpecOf(model.topology).multiplyAdds <= MAX_DISTILLED_MULTIPLY_ADDS ? STUDENT_STEPS : 0;
 }

@@ -68,7 +68,8 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
   const [train, test] = (['train', 'test'] as const).map((name) =>
     select(splits[name], usedSamples(name, fields[name], splits[name].length, folder)),
   ) as [Selection, Selection];
-  const sample = renderingSample(listed);
+  // Test images must not change what the model is trained on. They count only in data that is read for scoring.
+  const sample = renderingSample(context.holdsOut ? { ...listed, test: null } : listed);
   await listed.load?.([...train.files, ...test.files, ...sample]);
   const decode = await imageDecoder();
   const rendering = reference === null ? detectRendering(sample, { disk, decode }) : renderingOf(reference);
@@ -77,7 +78,7 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
   const losses = await check.run();
   const [trainImages, testImages] = check.splits as [CheckedImages, CheckedImages];
   const inspected = { train: inspect(trainImages, folder), test: inspect(testImages, folder) };
-  const form = chooseShape(inspected.train, inspected.test, fields.size, savedShape(reference));
+  const form = chooseShape(inspected, context.holdsOut, fields.size, savedShape(reference));
   const { height, width, channels } = form;
   const sampleShape = channels === 1 ? [height, width] : [height, width, channels];
   const preparation = imagePreparation(sampleShape, classes);
@@ -154,17 +155,17 @@ function inspect(images: CheckedImages, folder: string): Inspected {
  * inspected images are.
  */
 function chooseShape(
-  train: Inspected,
-  test: Inspected,
+  { train, test }: Record<'train' | 'test', Inspected>,
+  ignoresTest: boolean,
   size: number | undefined,
   saved: ImageSides | null,
 ): ImageShape {
-  const all = [...train.readable, ...test.readable];
+  const all = ignoresTest ? train.readable : [...train.readable, ...test.readable];
   const channels = (saved === null ? all.every(isGrayscale) : saved[2] === 1) ? 1 : 3;
   const pixelsOf = ({ file, readable }: Inspected) => ({ file, pixels: readable.map(({ pixels }) => pixels) });
   const numbers = normalizationTables(channels, whiteLevel(pixelsOf(train), pixelsOf(test)));
   if (saved !== null && size === undefined) return { height: saved[0], width: saved[1], channels, numbers };
-  const [{ width, height }] = all as [Image];
+  const [{ width, height }] = all as readonly [Image];
   const isOwn = all.every((each) => each.width === width && each.height === height);
   if (size === undefined && isOwn && Math.max(width, height) <= MAX_NATIVE_SIDE)
     return { width, height, channels, numbers };

@@ -1,5 +1,6 @@
 import type { Random } from '../../../src/support/random.ts';
 import { type Dataset, type Minibatch, readTargets, type Split, sampleSize } from '../dataset.ts';
+import { evenSample } from './even-sample.ts';
 
 /**
  * The whole test set, and a fixed random subset for evaluation during a run. Simulated peers share one instance. Both
@@ -12,13 +13,15 @@ export interface EvaluationSamples {
 
 /** The number of calibration samples. With this many, batch norm statistics barely depend on which ones are drawn. */
 const CALIBRATION_SAMPLES = 1024;
+/** Limits `trainingSamples` to 256 MiB, because the test set is in memory too. */
+const MAX_TRAINING_VALUES = 2 ** 26;
 
 /**
  * Returns training samples for calibrating batch norm statistics. One sample is drawn at random from each equal slice
  * of the data. A fixed stride could hit only one class if the classes alternate.
  */
 export function calibrationSamples(dataset: Dataset, random: Random): Pick<Minibatch, 'count' | 'inputs'> {
-  const { measured: train = dataset.train } = dataset;
+  const { train } = dataset;
   const size = sampleSize(dataset);
   const count = Math.min(CALIBRATION_SAMPLES, train.count);
   const inputs = new Float32Array(count * size);
@@ -26,6 +29,12 @@ export function calibrationSamples(dataset: Dataset, random: Random): Pick<Minib
     train.read(Math.floor(((row + random.uniform()) * train.count) / count), inputs, row * size);
   }
   return { count, inputs };
+}
+
+/** Returns up to `wanted` samples from all parts of the training split, in random order. */
+export function trainingSamples(dataset: Dataset, wanted: number, random: Random): Minibatch {
+  const count = Math.min(wanted, Math.ceil(MAX_TRAINING_VALUES / sampleSize(dataset)));
+  return samplesAt(dataset, dataset.train, random.shuffle(evenSample(dataset.train.count, count)));
 }
 
 /** Shuffles the test set with `random`, and uses its first samples as the evaluation subset. */

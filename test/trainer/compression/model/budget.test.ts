@@ -51,3 +51,9 @@ test.each([
   const { student, ...own } = budgetFor(model, { goal: '1 point', ...compression });
   expect([own, student?.steps]).toEqual([{ density: 1, levels: null, loss: 0.01 }, steps]);
 });
+
+test('with private data, a loss goal has no student by default', () => {
+  const compression = { enabled: true, goal: '1 point' };
+  expect(budgetOf(testManifest({ compression }), 0)).toHaveProperty('student');
+  expect(budgetOf(testManifest({ compression, data: { shards: 'own' } }), 0)).not.toHaveProperty('student');
+});

@@ -57,6 +57,18 @@ test.each([
   expect(dataset.notes).toHaveLength(background === undefined ? 0 : 1);
 });
 
+test.each([
+  ['size and color', pngBytes({ width: 2, height: 1, depth: 8, type: 2 }, [[255, 0, 0, 0, 0, 255]])],
+  ['bit depth', gray16(4000)],
+])('the %s of the test images does not change the training samples', async (_, image) => {
+  const train = { 'train/a/x.png': gray16(1023), 'train/b/x.png': gray16(205) };
+  const dataset = await openImages(await folderWith({ ...train, 'test/a/x.png': image, 'test/b/x.png': image }));
+  expect(samplesOf(dataset)).toEqual([
+    ['a', 255],
+    ['b', 51],
+  ]);
+});
+
 test.each(['webp', 'bmp', 'JPG'])('WebP and BMP files named .%s are read', async (extension) => {
   const dataset = await openImages(await twoClasses(LOSSY_WEBP, BMP, extension));
   expect(dataset).toMatchObject({ sampleShape: [1, 2, 3], train: { count: 2 }, notes: [] });
