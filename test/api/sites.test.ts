@@ -76,5 +76,5 @@ test.each([
 
 function halfOfClasses(site: number): string {
   const [header, ...rows] = readFileSync(testPath, 'utf8').split('\n');
-  return runs.write(`half-${site}.csv`, [header, ...rows.filter((row) => Number(row.at(-1)) % 2 === site)].join('\n'));
+  return runs.write(`part-${site}.csv`, [header, ...rows.filter((row) => Number(row.at(-1)) % 2 === site)].join('\n'));
 }
