@@ -65,9 +65,9 @@ describe('an independent C program gets the same accuracy as murmur evaluate for
     const file = join(folder, `${name}.mur`);
     await writeFile(file, encodeContainer(container));
     const told = await murmur(['evaluate', file, '--data', 'idx', '--json'], folder);
-    const exported = await murmur(['export', file, '--to', 'safetensors', '--out', 'model.safetensors'], folder);
+    const exported = await murmur(['export', file, '--to', 'safetensors', '--out', `${name}.safetensors`], folder);
     expect([told.stderr, exported.stderr]).toEqual(['', '']);
-    const files = ['model.safetensors', 'idx/t10k-images-idx3-ubyte', 'idx/t10k-labels-idx1-ubyte'];
+    const files = [`${name}.safetensors`, 'idx/t10k-images-idx3-ubyte', 'idx/t10k-labels-idx1-ubyte'];
     const accuracy = Number(execFileSync(program, files, { cwd: folder, encoding: 'utf8' }));
     expect(accuracy).toBeGreaterThan(0.5);
     expect(Math.abs(accuracy - JSON.parse(told.stdout).accuracy)).toBeLessThanOrEqual(0.0005);
