@@ -66,13 +66,12 @@ export class Completion {
     const departed = this.#departedEarly(companions);
     const unseen = this.#endedUnseen();
     if (complete) this.#warnOfOtherModels(departed, unseen);
-    // A learner's peer does not say whether it has finished or merely left.
-    const finishedApart = departed.filter(({ status }) => status?.loop);
-    const behind =
-      isCovered || signal.aborted ? [] : node.members.live().filter((each) => this.#agrees(each) === false);
+    // A peer that started behind may still be receiving old status messages of peers that have long finished.
+    const differs = (member: Member) => !(this.#agrees(member) ?? !node.exchange.hasStartedBehind);
+    const behind = isCovered || signal.aborted ? [] : node.members.live().filter(differs);
     return {
       complete: complete && departed.length === 0 && unseen.length === 0,
-      cutOff: cutOff || this.#isOutnumberedBy([...finishedApart, ...unseen, ...behind]),
+      cutOff: cutOff || this.#isOutnumberedBy([...departed, ...unseen, ...behind]),
     };
   }
 
@@ -174,7 +173,7 @@ export class Completion {
 
   /**
    * Returns whether the awaited peers came to have the same updates. After a partition, that can take long, so the wait
-   * goes on past its timeout if they have all stopped training and updates are still moving.
+   * goes on past its timeout if updates are still moving, and none of them has trained all the while.
    */
   async #drain(init: {
     alone: boolean;
@@ -188,6 +187,7 @@ export class Completion {
     const { alone, awaits, mayResume = false, signal } = init;
     for (;;) {
       const { activity } = exchange;
+      const trainers = new Set(members.trainers().filter(awaits));
       const isCovered = await shutDownGracefully(
         { clock, members, inbox, source },
         {
@@ -203,7 +203,8 @@ export class Completion {
           announce: () => node.announce(),
         },
       );
-      const isHopeless = members.trainers().some(awaits) || exchange.activity === activity;
+      // A peer that has only just caught up has had no time to see that the run is over.
+      const isHopeless = members.trainers().some((each) => trainers.has(each)) || exchange.activity === activity;
       if (isCovered || alone || signal?.aborted || isHopeless) return isCovered;
     }
   }
@@ -225,6 +226,11 @@ export class Completion {
     return status?.applied ? status.applied.digest === this.#components.node.exchange.inbox.taken.digest() : null;
   }
 
+  /** Whether a peer has stopped with more updates than this one has. */
+  #hasMoreUpdates({ status }: Member): boolean {
+    return (status?.applied?.updates ?? 0) > this.#components.node.exchange.inbox.taken.total();
+  }
+
   /** Whether the peers with this one's model are no strict majority, if those that are `apart` have another. */
   #isOutnumberedBy(apart: readonly Member[]): boolean {
     if (apart.length === 0) return false;
@@ -235,13 +241,15 @@ export class Completion {
 
   /** Returns the peers that may have finished with another model while this one was paused or cut off. */
   #endedUnseen(): Member[] {
-    const mayDiffer = (member: Member) => (member.status?.loop ? !this.#agrees(member) : !member.status?.applied);
+    const mayDiffer = (member: Member) =>
+      member.status?.loop ? !this.#agrees(member) : !member.status?.applied || this.#hasMoreUpdates(member);
     return this.#components.node.split.unaccountedFor().filter(mayDiffer);
   }
 
   /**
    * Returns the peers that have ended the run with other updates than this one, because they gave up waiting. Only an
-   * own loop announces whether it has finished or merely left.
+   * own loop announces whether it has finished or merely left. A learner's peer counts if it has updates that this one
+   * lacks, unless it has left during training and the run has since gone beyond its model.
    *
    * @param companions The peers that were live when this one began to finish.
    */
@@ -250,9 +258,10 @@ export class Completion {
     return [...members.all()].filter((member) => {
       const { status } = member;
       if (status?.state !== 'left') return false;
-      if (status.loop === undefined)
-        return companions.includes(member) && exchange.lacks(status.origin, status.published);
-      return status.loop.final !== null && !this.#agrees(member);
+      if (status.loop !== undefined) return status.loop.final !== null && !this.#agrees(member);
+      const counts = status.vector ?? [[status.origin, status.published] as const];
+      const mayHaveFinished = companions.includes(member) || exchange.hasStartedBehind;
+      return (mayHaveFinished && counts.some((count) => exchange.lacks(...count))) || this.#hasMoreUpdates(member);
     });
   }
 

@@ -103,6 +103,7 @@ export async function startUp(components: StartupComponents, init: StartupInit):
   do isCaughtUp = await catchUp.reachSwarm(absorb, signal);
   while (!isRestoring && (await awaitLostSwarm({ members, inbox: exchange.inbox, clock }, signal)));
   if (!isCaughtUp) {
+    exchange.hasStartedBehind = true;
     reporter.warn('TOO_FAR_BEHIND', 'timed out while catching up with the other peers; starting to train anyway');
   }
   node.enter('training');

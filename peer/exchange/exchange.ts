@@ -98,6 +98,8 @@ export class Exchange {
   readonly fingerTable: FingerTable | null;
   /** The node that this peer has asked to forward its updates. It may subscribe without being a member. */
   forwarder: PeerName | null = null;
+  /** Whether this peer began to train before it had caught up. */
+  hasStartedBehind = false;
   readonly #components: ExchangeComponents;
   readonly #delivery: Delivery;
   readonly #accumulatorSource: SnapshotSource;

@@ -6,6 +6,7 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
+import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import type { Members } from '../membership/members.ts';
 import type { Inbox } from './inbox.ts';
 
@@ -20,6 +21,11 @@ const WINDOW_FRAMES = 4;
  */
 const IDLE_MS = 5_000;
 const SLOW_BYTES_PER_MS = 1_250;
+/**
+ * It may wait this long while other feeds from its source take up the link. Closing it would not recall what the source
+ * has queued, so each retry would lengthen the queue.
+ */
+const MAX_QUEUED_MS = 120_000;
 
 export interface FeedRunnerInit {
   readonly layout: TensorLayout;
@@ -51,6 +57,7 @@ export class FeedRunner {
   readonly #components: { readonly network: Network; readonly clock: Clock; readonly members: Members };
   readonly #inbox: Inbox;
   readonly #init: FeedRunnerInit;
+  readonly #open = new Set<UpdateFeed>();
 
   constructor(components: { network: Network; clock: Clock; members: Members; inbox: Inbox }, init: FeedRunnerInit) {
     this.#components = components;
@@ -94,6 +101,8 @@ export class FeedRunner {
       onTooFarBehind: (origin, floor) => signal.aborted || onTooFarBehind(origin, source, floor),
     });
     if (!mayRest) void this.#endIdle(end, feed, () => lastUpdateMs);
+    const tasks = this.#watchArrival(feed);
+    this.#open.add(feed);
     try {
       await feed.run(signal);
       return false;
@@ -101,7 +110,22 @@ export class FeedRunner {
       if (isFailure(error, 'MESSAGE_INVALID')) onInvalid(source, error.message);
       else if (!isFailure(error, 'STREAM_CLOSED')) throw error;
       return true;
+    } finally {
+      this.#open.delete(feed);
+      tasks.stop();
     }
+  }
+
+  /** A message that is still arriving shows that its source is alive, although status messages may queue behind it. */
+  #watchArrival(feed: UpdateFeed): PeriodicTasks {
+    const { clock, members } = this.#components;
+    const tasks = new PeriodicTasks(clock);
+    let partialBytes = 0;
+    tasks.every(IDLE_MS, () => {
+      if (feed.partialBytes >= partialBytes + MIN_PROGRESS_BYTES) members.seen(feed.source);
+      partialBytes = feed.partialBytes;
+    });
+    return tasks;
   }
 
   async #endIdle(end: AbortController, feed: UpdateFeed, lastUpdateMs: () => number): Promise<void> {
@@ -109,11 +133,22 @@ export class FeedRunner {
     const timeoutMs = IDLE_MS + maxFrameBytes(this.#init.layout) / SLOW_BYTES_PER_MS;
     // Only new updates reset this, so a source cannot hold the feed with a series of useless messages.
     let partialBytes = 0;
+    let aheadBytes = 0;
     while (!end.signal.aborted) {
       const leftMs = lastUpdateMs() + timeoutMs - clock.nowMs();
-      if (leftMs <= 0 && feed.partialBytes < partialBytes + MIN_PROGRESS_BYTES) return end.abort();
+      const before = aheadBytes;
+      aheadBytes = this.#partialBytesBeside(feed);
+      // The count falls when a message is complete.
+      const isQueued = -leftMs < MAX_QUEUED_MS && Math.abs(aheadBytes - before) >= MIN_PROGRESS_BYTES;
+      if (leftMs <= 0 && !isQueued && feed.partialBytes < partialBytes + MIN_PROGRESS_BYTES) return end.abort();
       partialBytes = leftMs > 0 ? 0 : feed.partialBytes;
       await sleep(clock, leftMs > 0 ? leftMs : timeoutMs, end.signal);
     }
+  }
+
+  /** Returns the bytes of the messages that are arriving on the other feeds from the same source. */
+  #partialBytesBeside(feed: UpdateFeed): number {
+    const others = [...this.#open].filter((each) => each !== feed && each.source === feed.source);
+    return others.reduce((sum, { partialBytes }) => sum + partialBytes, 0);
   }
 }

@@ -13,6 +13,8 @@ export interface ConnectionEnd {
   /** Adds to the peer's byte counters. */
   count(direction: 'sent' | 'received', bytes: number): void;
   readonly isRunning: boolean;
+  /** See `Traffic`. */
+  bulkBytesMoved: number;
 }
 
 /** One peer's end of a connection, with the link that carries its messages to the other end. */
@@ -44,8 +46,12 @@ export class Connection<Remote extends ConnectionEnd> {
   ): SimulatedChannel {
     const { self, meter } = this.#self;
     const remote = this.remote.self;
-    const lane: Lane = { lastArrivalMs: 0 };
     const kind = trafficKindOf(protocol, isInitiator);
+    const onProgress = (bytes: number) => {
+      channel.recordProgress(bytes);
+      if (kind === 'updates') for (const end of [this.#self, this.remote]) end.bulkBytesMoved += bytes;
+    };
+    const lane: Lane = { lastArrivalMs: 0, onProgress };
     const carrier: Carrier = {
       carry: (bytes, arrive) => {
         this.#trace?.(self, `sends ${bytes} B of ${protocol} to ${remote}`);

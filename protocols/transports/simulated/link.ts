@@ -41,9 +41,14 @@ export class AccessLink {
  */
 const MIN_GAP_MS = 2 ** -20;
 
+/** A message that takes longer than this reports its progress at this interval. The timeouts that read it are longer. */
+const PROGRESS_MS = 1_000;
+
 /** A sequence of messages that must arrive in order: those of one channel, or a connection's control messages. */
 export interface Lane {
   lastArrivalMs: number;
+  /** Called with each part of a slow message that arrives before its end. */
+  readonly onProgress?: (bytes: number) => void;
 }
 
 export interface LinkComponents {
@@ -80,15 +85,16 @@ export class Link {
     if (jitterMs > 0) arrivesAtMs += jitterMs * random.uniform();
     if (overtakingMs > 0 && lane !== this.#control) arrivesAtMs += overtakingMs * random.uniform();
     const before = overtakingMs > 0 ? Math.max(lane.lastArrivalMs, this.#control.lastArrivalMs) : this.#latestArrivalMs;
-    const reach = () => this.#reach(bytes, uplink.transmissionMs(bytes), arrive);
+    const reach = () => this.#reach(bytes, uplink.transmissionMs(bytes), arrive, lane);
     this.#schedule(Math.max(arrivesAtMs, before + MIN_GAP_MS), reach, lane);
+    this.#reportProgress(bytes, lane, lane.lastArrivalMs - uplink.transmissionMs(bytes), lane.lastArrivalMs);
   }
 
   /** Schedules a delivery after all messages already in flight. */
   carryLast(arrive: () => void): void {
     const { clock, path } = this.#components;
     const arrivesAtMs = Math.max(clock.nowMs() + path().latencyMs, this.#latestArrivalMs + MIN_GAP_MS);
-    this.#schedule(arrivesAtMs, () => this.#reach(0, 0, arrive), this.#control);
+    this.#schedule(arrivesAtMs, () => this.#reach(0, 0, arrive, this.#control), this.#control);
   }
 
   /** Drops all messages in flight. */
@@ -126,10 +132,10 @@ export class Link {
   }
 
   /** Passes a message through the remote peer's downlink, where it may queue behind other incoming traffic. */
-  #reach(bytes: number, spanMs: number, arrive: () => void): void {
+  #reach(bytes: number, spanMs: number, arrive: () => void, lane: Lane): void {
     const { clock, downlink, isBlocked } = this.#components;
     if (isBlocked() || this.#held.length > 0) {
-      this.#held.push(() => this.#reach(bytes, spanMs, arrive));
+      this.#held.push(() => this.#reach(bytes, spanMs, arrive, lane));
       return;
     }
     const receivedAtMs = downlink()?.receivedAtMs(bytes, spanMs) ?? 0;
@@ -137,8 +143,25 @@ export class Link {
     const end = () => {
       if (generation === this.#generation) arrive();
     };
-    if (receivedAtMs > clock.nowMs()) this.#after(receivedAtMs, end);
-    else end();
+    if (receivedAtMs > clock.nowMs()) {
+      this.#after(receivedAtMs, end);
+      this.#reportProgress(bytes, lane, receivedAtMs + spanMs - downlink()!.transmissionMs(bytes), receivedAtMs);
+    } else end();
+  }
+
+  /** Reports the bytes of a message that arrive between two times, at the rate of the slower access link. */
+  #reportProgress(bytes: number, { onProgress }: Lane, fromMs: number, toMs: number): void {
+    if (onProgress === undefined || toMs - fromMs <= PROGRESS_MS) return;
+    const { uplink, downlink, isBlocked } = this.#components;
+    const spanMs = Math.max(toMs - fromMs, uplink.transmissionMs(bytes), downlink()?.transmissionMs(bytes) ?? 0);
+    const generation = this.#generation;
+    const report = (atMs: number) =>
+      this.#after(atMs, () => {
+        if (generation !== this.#generation) return;
+        if (!isBlocked()) onProgress((bytes * PROGRESS_MS) / spanMs);
+        if (atMs + PROGRESS_MS < toMs) report(atMs + PROGRESS_MS);
+      });
+    report(fromMs + PROGRESS_MS);
   }
 
   #after(atMs: number, action: () => void): void {

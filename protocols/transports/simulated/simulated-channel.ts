@@ -19,6 +19,8 @@ export type Ended = (channel: SimulatedChannel, problem: string | null) => void;
 /** One end of a simulated channel. `pair` connects two ends. */
 export class SimulatedChannel implements Channel {
   readonly remote: PeerName;
+  /** Counts only the messages that are slow enough to report their progress. */
+  bytesMoved = 0;
   readonly #carrier: Carrier;
   readonly #maxMessageBytes: number;
   readonly #ended: Ended;
@@ -100,6 +102,12 @@ export class SimulatedChannel implements Channel {
     this.#inbox.length = 0;
     this.lose('the channel was aborted locally');
     this.#carrier.carry(0, () => this.#other?.lose('aborted the channel'));
+  }
+
+  /** Records that a part of a message from this end has reached the other. */
+  recordProgress(bytes: number): void {
+    this.bytesMoved += bytes;
+    this.#other!.bytesMoved += bytes;
   }
 
   /** Fails the channel because the connection was lost or either end aborted. */

@@ -63,6 +63,8 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
   readonly #connectionListeners: ((peer: PeerName, connected: boolean) => void)[] = [];
   readonly meter = new TrafficMeter();
   readonly gossip: SimulatedGossip;
+  /** Counts only the messages that are slow enough to report their progress. */
+  bulkBytesMoved = 0;
   #bytesSent = 0;
   #bytesReceived = 0;
 
@@ -92,7 +94,8 @@ export class SimulatedNetwork implements Network, ConnectionEnd {
 
   traffic(): Traffic {
     const bytesSent = this.#bytesSent;
-    return { bytesSent, bytesReceived: this.#bytesReceived, sentByKind: this.meter.sentByKind(bytesSent) };
+    const sentByKind = this.meter.sentByKind(bytesSent);
+    return { bytesSent, bytesReceived: this.#bytesReceived, sentByKind, bulkBytesMoved: this.bulkBytesMoved };
   }
 
   get isRunning(): boolean {
