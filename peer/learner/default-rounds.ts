@@ -1,3 +1,4 @@
+import { PRUNE_FROM, recoverySteps } from '../../src/compression/schedule.ts';
 import { peerRandom, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { inlinePool } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
@@ -10,6 +11,7 @@ import type { Completeness } from '../membership/split-watch.ts';
 import { ClosingPasses } from '../sync/closing/closing-passes.ts';
 import { LoopWeights } from '../sync/loop-weights.ts';
 import { PartitionSync } from '../sync/partition-sync.ts';
+import { hasOtherReplicas, type ReplicaProgress } from '../sync/replica-schedule.ts';
 import { streamingOf, streamPlanningOf, updatesPerPass } from '../sync/stream-settings.ts';
 import { UpdateEncoder } from '../sync/update-encoder.ts';
 import type { HostedLearner } from './hosted-learner.ts';
@@ -36,6 +38,9 @@ export class DefaultRounds implements Rounds {
   readonly #closing: ClosingPasses;
   /** Returns the time until the run's time limit. */
   readonly #leftMs: () => number;
+  readonly #progress: () => ReplicaProgress;
+  /** Whether this process has joined after compression began. */
+  #isLate = false;
   /** Aborts with the first error of a background task. */
   readonly #failure = new AbortController();
 
@@ -84,6 +89,7 @@ export class DefaultRounds implements Rounds {
     this.#config = config;
     const dueMs = clock.nowMs() + 1000 * config.limits.seconds;
     this.#leftMs = () => Math.max(0, dueMs - clock.nowMs());
+    this.#progress = progress;
     this.#partitions = partitions;
     this.#sync = new LearnerSync({ engine, clock, learner, partitions, transfer, compression }, config);
     this.#closing = new ClosingPasses({ engine, clock, accumulator, pause, partitions, pool: inlinePool }, config);
@@ -97,6 +103,8 @@ export class DefaultRounds implements Rounds {
     };
     this.#partitions.start();
     await this.engine.join({ ...hooks, onStarted }, signal);
+    const { steps, maxSteps } = this.#progress();
+    this.#isLate = steps >= PRUNE_FROM * maxSteps;
     this.#supervise(this.engine.rounds.run(this.#partitions.flusher));
     await this.#learner.expel(this.#partitions.planFirst());
   }
@@ -125,6 +133,7 @@ export class DefaultRounds implements Rounds {
     const busyMs = BUSY.steps * this.engine.planner.stepMs + BUSY.msPerParameter * this.#config.layout.size;
     const completeness = await this.engine.finish({ ...options, signal, busyMs, close });
     this.#failure.signal.throwIfAborted();
+    if (isClosing && this.#isUntried) await this.#learner.call('keepDense');
     return completeness;
   }
 
@@ -138,6 +147,14 @@ export class DefaultRounds implements Rounds {
     this.#partitions.planWholeModel();
     if (reason !== null) await this.#sync.flush();
     return this.engine.leave(reason, true);
+  }
+
+  /** Whether neither this process nor the other peers have trained with its compression, although that is due. */
+  get #isUntried(): boolean {
+    const { size } = this.#partitions.schedule;
+    const { members, counters } = this.engine.node.metrics;
+    const isNew = this.#isLate && counters.localSteps < recoverySteps(this.#progress().maxSteps);
+    return size !== null && isNew && hasOtherReplicas(members, size.bitsPerWeight);
   }
 
   async #close(signal: AbortSignal): Promise<void> {

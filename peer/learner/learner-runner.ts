@@ -213,6 +213,10 @@ export class LearnerRunner {
     this.#variates.reset();
   }
 
+  keepDense(): void {
+    this.#learner.keepDense?.();
+  }
+
   losses({ kind, draws, weights }: LossRequest): Promise<number[]> {
     if (draws) this.#batches.set(kind, this.#learner.lossProbe![kind]());
     return this.#batches.get(kind)!(weights);

@@ -46,6 +46,11 @@ export interface Learner {
   readonly sharedRefreshes?: number;
   /** Set this if the learner compresses its model. It then has to follow `LocalRound.phase`. */
   readonly replicaSize?: ReplicaSize | undefined;
+  /**
+   * Called before the `final` evaluation if the peer has joined too late to train with its compression, and the others
+   * have trained with another. The learner should then score and save the dense weights.
+   */
+  keepDense?(): void;
   /** Called on resume to skip the `count` samples that this peer has already trained on. */
   skipSamples?(count: number): void;
   /**

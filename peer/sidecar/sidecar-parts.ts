@@ -230,8 +230,7 @@ export function createSidecarParts(
   const probe = isTrusted ? null : new LoopProbe(host, (harmful) => node.exchange.expulsions!.accuse(harmful));
   const { compressor } = weights;
   const compression =
-    compressor &&
-    new LoopCompression({ compressor, weights, schedule: schedule!, reporter: node.reporter, pause }, parameters);
+    compressor && new LoopCompression({ compressor, weights, schedule: schedule!, node, pause }, parameters);
   const warnings = new PaceWarnings(engine, clock);
   const partitions: PartitionSync = new PartitionSync(
     {

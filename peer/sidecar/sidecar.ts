@@ -183,7 +183,7 @@ export class Sidecar {
       this.#parts.monitor.restarted = new RestartedLoop(node);
     if (source.kind === 'own' || source.kind === 'shard') this.sync.beginAtStart();
     this.sync.begin();
-    await this.#parts.compression?.refreshIfDue();
+    await this.#parts.compression?.begin();
     return source;
   }
 

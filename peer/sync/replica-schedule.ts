@@ -8,6 +8,7 @@ import {
 } from '../../src/compression/schedule.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
 import { contributes, type Member } from '../membership/member.ts';
+import type { Members } from '../membership/members.ts';
 
 /** A dense or compressed phase lasts at least this many steps per peer, and at least `MIN_PHASE_PASSES` passes. */
 const PHASE_STEPS = 48;
@@ -54,6 +55,12 @@ export interface ReplicaProgress {
 export const isPrivate = ({ status }: Member): boolean => status?.replica?.stage === 'private';
 
 const bitsOf = ({ status }: Member): number => status?.replica?.bitsPerWeight ?? Number.POSITIVE_INFINITY;
+
+/** Whether any peer has trained the shared weights as a replica of another size. */
+export function hasOtherReplicas(members: Members, bitsPerWeight: number): boolean {
+  const hasTrained = ({ samples, status }: Member) => samples > 0 && status !== null && status.state !== 'joining';
+  return [...members.all()].some((member) => hasTrained(member) && bitsOf(member) !== bitsPerWeight);
+}
 
 /**
  * Decides when a compressed peer trains the dense weights, and when it stops publishing to fine-tune its own replica

@@ -5,6 +5,12 @@ export const PRUNE_TO = 0.6;
 export const QUANTIZE_FROM = 0.7;
 /** A run that ends before this fraction is not quantized, because the model has had no time to recover from that. */
 export const QUANTIZED_FROM = 0.75;
+/** The steps that a process needs to adapt to a compression that it has begun in the middle of a run of `maxSteps`. */
+export function recoverySteps(maxSteps: number): number {
+  return Math.min(MAX_RECOVERY_STEPS, (QUANTIZED_FROM - QUANTIZE_FROM) * maxSteps);
+}
+/** Most of the loss from pruning is regained in this many steps, and batch norm statistics have settled. */
+const MAX_RECOVERY_STEPS = 50;
 /** The number of mask and codebook refreshes over a whole run. Each costs about as much as a training step. */
 export const REFRESHES = 150;
 /**

@@ -33,6 +33,8 @@ export interface ModelExportComponents {
 
 /** Turns the current shared weights into this peer's compressed model and its model file. */
 export class ModelExport {
+  /** Whether the model ends without its pruning and quantization. */
+  keepsDense = false;
   readonly #components: ModelExportComponents;
   readonly #manifest: Manifest;
   readonly #shared: Float32Array;
@@ -75,7 +77,7 @@ export class ModelExport {
       if (compressor.replicaSize === undefined) return undefined;
       const shared = this.#values();
       if (!this.#isExported) compressor.trim(shared);
-      return !this.#isUnquantized && compressor.isFinished(shared);
+      return !this.keepsDense && !this.#isUnquantized && compressor.isFinished(shared);
     }
     if (!isFinal) return undefined;
     if (this.#smallest?.of !== this.#fingerprint()) return false;
@@ -183,7 +185,11 @@ export class ModelExport {
 
   #tensors(): readonly StoredTensor[] {
     if (this.#smallest?.of === this.#fingerprint()) return this.#smallest.tensors;
-    const { compressor } = this.#components;
+    const { compressor, model } = this.#components;
+    if (this.keepsDense) {
+      const values = this.#values();
+      return model.layout.tensors.map(({ offset, size }) => values.slice(offset, offset + size));
+    }
     return this.#isUnquantized ? compressor.prunedTensors(this.#values()) : compressor.tensors(this.#values());
   }
 

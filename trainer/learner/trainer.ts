@@ -200,6 +200,10 @@ class Trainer implements Learner {
     return this.#export.exportFile();
   }
 
+  keepDense(): void {
+    this.#export.keepsDense = true;
+  }
+
   skipSamples(count: number): void {
     this.#minibatches.advance(count);
   }

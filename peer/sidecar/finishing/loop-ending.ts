@@ -87,7 +87,7 @@ export class LoopEnding {
       ...digests,
       averages: average.isPending,
       hasLoadedModel: average.hasLoadedModel,
-      isCompressed: compression !== null,
+      isCompressed: compression !== null && !compression.isUntried,
       best: tensors.best ?? undefined,
     };
     status.final = own;

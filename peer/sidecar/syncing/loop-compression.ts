@@ -1,17 +1,24 @@
 import { createHash } from 'node:crypto';
 import type { ReplicaCompressor } from '../../../src/compression/named/replica-compressor.ts';
-import { ALTERNATE_TO, compressionProgress, QUANTIZED_FROM, REFRESHES } from '../../../src/compression/schedule.ts';
+import {
+  ALTERNATE_TO,
+  compressionProgress,
+  QUANTIZED_FROM,
+  REFRESHES,
+  recoverySteps,
+} from '../../../src/compression/schedule.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import { bytesOf } from '../../accumulator/region.ts';
-import type { EventReporter } from '../../events/event-reporter.ts';
+import type { SwarmNode } from '../../engine/swarm-node.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../../sync/loop-weights.ts';
+import { hasOtherReplicas } from '../../sync/replica-schedule.ts';
 import type { LoopSchedule } from '../loop-schedule.ts';
 
 export interface LoopCompressionComponents {
   readonly compressor: ReplicaCompressor;
   readonly weights: LoopWeights;
   readonly schedule: LoopSchedule;
-  readonly reporter: EventReporter;
+  readonly node: SwarmNode;
   /** Lets the network and the user's loop run. */
   readonly pause: () => Promise<void>;
 }
@@ -30,6 +37,8 @@ export class LoopCompression {
   readonly #components: LoopCompressionComponents;
   readonly #parameters: number;
   #refreshedAt = -1;
+  /** Whether this process has joined after compression began. */
+  #isLate = false;
   #running: Promise<void> | null = null;
 
   constructor(components: LoopCompressionComponents, parameters: number) {
@@ -41,6 +50,21 @@ export class LoopCompression {
   get isComplete(): boolean {
     const { compressor, weights } = this.#components;
     return this.#progress >= (weights.phase.isMixed ? ALTERNATE_TO : compressor.endsAt);
+  }
+
+  /**
+   * Whether neither this process nor the other peers have trained with this compression, although it is due. The replica
+   * then ends with the dense weights.
+   */
+  get isUntried(): boolean {
+    const { node, compressor } = this.#components;
+    return this.#isNew && hasOtherReplicas(node.members, compressor.bitsPerWeight);
+  }
+
+  /** Call once the peer has joined. */
+  begin(): Promise<void> {
+    this.#isLate = this.#progress >= this.#components.compressor.startsAt;
+    return this.refreshIfDue();
   }
 
   /** Call after each sync. A refresh that is due while another runs waits for a later sync. */
@@ -68,15 +92,21 @@ export class LoopCompression {
    * loop has trained with. Returns null if that is none.
    */
   async conclude(): Promise<CompressedReplica | null> {
-    const { compressor, weights, reporter, pause } = this.#components;
+    const { compressor, weights, node, pause } = this.#components;
     await this.#running;
-    const [isTrained, isPruned] = [this.#isTrained, this.#isPruned];
+    const { isUntried } = this;
+    const [isTrained, isPruned] = [this.#isTrained && !isUntried, this.#isPruned && !isUntried];
+    // A new mask may be from weights that still lacked updates. The final weights tell which the swarm has trained.
+    if (this.#isNew) compressor.relax(false);
     if (isTrained) await runInSlices(compressor.refresh(1), pause);
     else {
+      if (isPruned && this.#isNew) await runInSlices(compressor.refresh(this.#progress), pause);
       compressor.relax(isPruned);
       const form = isPruned ? 'is only pruned as far as it has trained' : 'stays dense';
-      const problem = `the run ended before the compression schedule did, so the replica ${form}, and its file is larger`;
-      reporter.warn('COMPRESSION_UNFINISHED', `${problem}; pass a max_steps that the run reaches`);
+      const [cause, hint] = isUntried
+        ? ['this peer joined too late to train with its compression', 'continue the run with a higher max_steps']
+        : ['the run ended before the compression schedule did', 'pass a max_steps that the run reaches'];
+      node.reporter.warn('COMPRESSION_UNFINISHED', `${cause}, so the replica ${form}, and its file is larger; ${hint}`);
       if (!isPruned) return null;
     }
     const hash = createHash('sha256');
@@ -94,6 +124,12 @@ export class LoopCompression {
     };
   }
 
+  /** Whether this process has compressed the weights all at once, and has hardly trained since. */
+  get #isNew(): boolean {
+    const { node, schedule } = this.#components;
+    return this.#isLate && node.metrics.counters.localSteps < recoverySteps(schedule.terms.maxSteps);
+  }
+
   get #isDense(): boolean {
     return this.#components.weights.phase.isDense && !this.isComplete;
   }
@@ -102,7 +138,7 @@ export class LoopCompression {
     return !this.#isDense && this.#components.compressor.plan.density < 1 && this.#refreshedAt >= 0;
   }
 
-  /** Whether the loop has trained with the final sparsity and bits. */
+  /** Whether the run has gone on for a while with the final sparsity and bits. */
   get #isTrained(): boolean {
     const { plan, endsAt } = this.#components.compressor;
     return !this.#isDense && this.#progress >= (plan.bits === null ? endsAt : QUANTIZED_FROM);

@@ -50,6 +50,7 @@ export class ReplicaCompressor {
 
   /** Undoes the quantization, and unless `keepsMasks` also the pruning. */
   relax(keepsMasks: boolean): void {
+    this.#isMaskFinal &&= keepsMasks;
     for (const tensor of this.#tensors) {
       tensor.dropLevels();
       if (!keepsMasks) tensor.dropMask();

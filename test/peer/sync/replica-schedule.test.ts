@@ -154,3 +154,43 @@ scenario(
     expect(loop.weights).toEqual(before);
   },
 );
+
+const VERY_SPARSE = { compression: { sparsity: 0.95 } };
+
+scenario(
+  'a peer that joins a dense swarm at the end stays dense, and copies its buffers',
+  [{}],
+  async ([dense], world) => {
+    await trainUntil([dense], 0.99);
+    const late = await world.join('p1', { peers: 2, shard: 1, join: 'p0', ...VERY_SPARSE });
+    await finishAll([dense, late]);
+    expect(late.weights).toEqual(dense.weights);
+    expect(late.buffer).toEqual(dense.buffer);
+    expect(late.warnings).toContain('COMPRESSION_UNFINISHED');
+  },
+);
+
+scenario('a peer that joins a dense swarm with time to recover is compressed', [{}], async ([dense], world) => {
+  await trainUntil([dense], 0.8);
+  const late = await world.join('p1', { peers: 2, shard: 1, join: 'p0', ...VERY_SPARSE });
+  await finishAll([dense, late]);
+  expect(sparsityOf(late)).toBeCloseTo(0.95, 2);
+});
+
+scenario(
+  'a peer that joins its equals at the end takes its mask from the final weights',
+  [{ compression: SPARSE }],
+  async ([first], world) => {
+    await trainUntil([first], 0.92);
+    const late = await world.join('p1', { peers: 2, shard: 1, join: 'p0', compression: SPARSE });
+    const grown = start.findIndex((weight) => Math.abs(weight) < 0.45 && Math.abs(weight) > 0.44);
+    expect(late.weights[grown]).toBe(0);
+    await first.train(20, () => {
+      first.weights[grown]! += 0.02 * Math.sign(start[grown]!);
+    });
+    await Promise.all([first.finish(), late.finish()]);
+    expect(late.weights[grown]).not.toBe(0);
+    expect(sparsityOf(late)).toBeCloseTo(0.75, 2);
+    expect(late.warnings).not.toContain('COMPRESSION_UNFINISHED');
+  },
+);
