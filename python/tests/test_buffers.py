@@ -2,10 +2,11 @@
 
 import copy
 
+import pytest
 import torch
 from torch import nn
 
-from murmuration import Swarm
+from murmuration import MurmurationError, Swarm
 from murmuration._torch.weights import TorchWeights
 from support import assert_same_bits, finish_all, in_threads, join_all, mlp, places, sgd, state_of, train
 
@@ -76,10 +77,16 @@ def test_a_frozen_moving_average_ends_equal():
     assert not torch.equal(averages[0][0].weight, mlp()[0].weight)
 
 
-def test_all_peers_report_models_that_cannot_be_made_equal():
+def test_all_peers_raise_for_models_that_cannot_be_made_equal():
     models = [quantized(), quantized()]
     swarms = join_all(models, [None, None])
     models[1].qweight[5] += 1
-    for summary in in_threads(Swarm.finish, swarms):
-        assert not summary["complete"]
-        assert "BUFFERS_DIFFER" in summary["warnings"]
+    changed = state_of(models[1])
+
+    def finish(swarm: Swarm) -> None:
+        with pytest.raises(MurmurationError, match="final models differ") as raised:
+            swarm.finish()
+        assert raised.value.code == "SWARM_INCOMPLETE"
+
+    in_threads(finish, swarms)
+    assert torch.equal(models[1].qweight, changed["qweight"])

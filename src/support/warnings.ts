@@ -67,10 +67,6 @@ export const PEER_WARNINGS = {
     meaning: 'The optional WebRTC transport could not be loaded, so connections between NATs stay relayed.',
   },
   START_UNREADABLE: { meaning: 'The file with the initial weights could not be sent to a joining peer.' },
-  BUFFERS_DIFFER: {
-    meaning:
-      'In your own loop, the final models differ, because the peers changed some buffers or frozen tensors differently.',
-  },
   FROZEN_TENSORS_CHANGED: {
     meaning: 'Frozen tensors have changed during the run, so all peers copy them from one peer.',
   },

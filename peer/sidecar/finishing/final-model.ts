@@ -60,7 +60,7 @@ export class FinalModel {
     if (own.isCompressed) return true;
     const leader = this.#leader();
     const offered = leader === network.self ? own : node.members.get(leader)!.status!.loop?.final;
-    const isEqual = this.#haveSameChanges(all, offered?.changed);
+    const isEqual = haveSameChanges(all, offered?.changed);
     if (leader === network.self) {
       tensors.keepOffer();
       await this.#serveUntilAlone();
@@ -77,18 +77,8 @@ export class FinalModel {
       return isEqual;
     } catch (error) {
       if (!isFailure(error)) throw error;
-      node.reporter.warn('BUFFERS_DIFFER', `could not copy the buffers of peer ${leader}: ${error.message}`);
       return false;
     }
-  }
-
-  /** Warns and returns false if copying the tensors that the leader offers cannot make the uncompressed models equal. */
-  #haveSameChanges(all: readonly FinalStatus[], offered: string | null | undefined): boolean {
-    const { reporter } = this.#components.node;
-    if (all.every(({ changed, isCompressed }) => isCompressed || changed === null || changed === offered)) return true;
-    const problem = 'the final models differ, because the peers changed different frozen tensors or large buffers';
-    reporter.warn('BUFFERS_DIFFER', `${problem}; change the same tensors on every peer, or do so before joining`);
-    return false;
   }
 
   /**
@@ -134,6 +124,11 @@ export class FinalModel {
     }
     idle.cancel();
   }
+}
+
+/** Whether copying the tensors that the leader offers makes the uncompressed models equal. */
+function haveSameChanges(all: readonly FinalStatus[], offered: string | null | undefined): boolean {
+  return all.every(({ changed, isCompressed }) => isCompressed || changed === null || changed === offered);
 }
 
 /** Most differences are refused at the start. This finds those of peers that had not met, or had loaded checkpoints. */

@@ -2,12 +2,20 @@ import type { Failure } from '../../../src/support/errors.ts';
 import type { PeerReport } from '../../events/events.ts';
 import { describeMissing } from '../../membership/shard-coverage.ts';
 
+const DIFFERS = {
+  code: 'SWARM_INCOMPLETE',
+  problem:
+    'the final models differ, because the peers changed different frozen tensors or large buffers, or the peer with the buffers was lost',
+  hint: 'the model is still in memory; change the same tensors on every peer, or do so before joining',
+} as const;
+
 /** Returns the error with which `finish` ends if the final model is that of only a part of the swarm, or else null. */
 export function partialResult(
   { model, cutOff, missingShards }: Pick<PeerReport, 'model' | 'cutOff' | 'missingShards'>,
   state: string | null,
 ): Failure | null {
-  if (model === 'own' || (!cutOff && missingShards === undefined)) return null;
+  if (model === 'own') return null;
+  if (!cutOff && missingShards === undefined) return model === 'differs' ? DIFFERS : null;
   const problem = cutOff
     ? 'this peer has ended apart from the majority of the swarm, so its model is not a shared result'
     : describeMissing(missingShards!);

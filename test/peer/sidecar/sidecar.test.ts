@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { PARTITION_PARAMETERS } from '../../../peer/accumulator/accumulator-host.ts';
 import { bytesOf } from '../../../peer/accumulator/region.ts';
 import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
+import { partialResult } from '../../../peer/sidecar/finishing/partial-result.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { failureOf } from '../../support/failures.ts';
@@ -395,7 +396,7 @@ describe('at the end', () => {
         const results = await finishing;
         expect(results[0]!.report.fingerprint).toBe(results[1]!.report.fingerprint);
         if (results.every(({ isComplete }) => isComplete)) expectOneModel(others, results);
-        else expect(others.flatMap(({ warnings }) => warnings)).toContain('BUFFERS_DIFFER');
+        else expect(results.map(({ report }) => partialResult(report, null)?.code)).toContain('SWARM_INCOMPLETE');
       },
     );
   }
