@@ -36,13 +36,19 @@ test('a restarted peer ends with the same model, although each batch of updates 
 });
 
 test.each([
-  ['has finished and left', [{ kind: 'slow', peer: 1, slowness: 100, atMs: 29_600 }]],
-  ['it has never caught up with', []],
-] satisfies [string, Fault[]][])('a peer that lacks updates of one that %s has no result', async (_, later) => {
-  const { reports } = await restart(16_000, 1_000, ...later);
-  expect(reports[1]!.fingerprint).not.toBe(reports[0]!.fingerprint);
-  expect(reports[1]).toMatchObject({ complete: false, cutOff: true });
-});
+  ['has finished and left', 10_000, [{ kind: 'slow', peer: 1, slowness: 12, atMs: 29_600 }]],
+  ['it has never caught up with', 16_000, []],
+] satisfies [string, number, Fault[]][])(
+  'a peer that lacks updates of one that %s has no result',
+  async (_, checkpointAtMs, later) => {
+    const { reports } = await restart(checkpointAtMs, 1_000, ...later);
+    const lacked = Object.entries(reports[0]!.vector).filter(
+      ([origin, count]) => count > (reports[1]!.vector[origin] ?? 0),
+    );
+    expect(lacked).not.toEqual([]);
+    expect(reports[1]).toMatchObject({ complete: false, cutOff: true });
+  },
+);
 
 test.each([
   ['stays dense beside a dense peer', 1, false],
