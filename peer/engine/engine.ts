@@ -76,7 +76,7 @@ export class Engine {
         isStopped: this.#completion.isStopped,
         capacity: this.planner.announcedCapacity,
         forwarder: this.planner.forwarder?.name,
-        absentShards: this.#isFinishing ? this.#absences.forgotten() : undefined,
+        absentShards: this.#isFinishing ? this.#absentShards() : undefined,
       }),
     });
     const { metrics, reporter, exchange } = node;
@@ -195,8 +195,11 @@ export class Engine {
     // A peer cannot tell what happened while it was away, so it also takes the word of the others, if it trusts them.
     const others = this.#init.config.maxUpdateNorm === null ? [...this.node.members.all()] : [];
     const announced = others.flatMap(({ status }) => status?.absentShards ?? []);
-    const shards = new Set([...this.coverage.missing(), ...this.#absences.forgotten(), ...announced]);
-    return [...shards].sort((a, b) => a - b);
+    return [...new Set([...this.#absentShards(), ...announced])].sort((a, b) => a - b);
+  }
+
+  #absentShards(): number[] {
+    return [...this.coverage.missing(), ...this.#absences.forgotten()];
   }
 
   /** Leaves while the other peers keep training. See `Completion.leave`. */

@@ -50,7 +50,7 @@ export class ShardCoverage {
 
   /**
    * Returns the shards that have contributed nothing, in ascending order. A shard does not count if its peer was there
-   * at the start and has stayed, because a short run may end before a slow peer's first step.
+   * at the start and has stayed without a restart, because a short run may end before a slow peer's first step.
    */
   missing(): number[] {
     if (this.#untrained.size === 0) return [];
@@ -60,7 +60,7 @@ export class ShardCoverage {
       const shard = member.status?.shard ?? null;
       if (shard === null) continue;
       if (member.samples > 0) this.#untrained.delete(shard);
-      else if (member.live || hasFinished(member)) staying.add(shard);
+      else if ((member.live || hasFinished(member)) && member.past.length === 0) staying.add(shard);
     }
     const missing = [...this.#untrained].flatMap(([shard, wasPresent]) =>
       wasPresent && staying.has(shard) ? [] : shard,

@@ -1,4 +1,3 @@
-import { STATUS_MAX_ABSENT_SHARDS } from '../../protocols/status/constants.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { contributes, type Member } from './member.ts';
 import type { Members } from './members.ts';
@@ -71,7 +70,7 @@ export class SiteAbsences {
     if (this.#skew !== null && this.#skew < FORGETTING_SKEW) return [];
     const allowed = this.#skew === null ? this.#components.steps() / 2 : 0;
     const shards = [...this.#absent].filter((shard) => this.#missedSteps.get(shard)! > allowed);
-    return shards.length < MIN_ABSENT_SHARE * this.#config.peers ? [] : shards.slice(0, STATUS_MAX_ABSENT_SHARDS);
+    return shards.length < MIN_ABSENT_SHARE * this.#config.peers ? [] : shards;
   }
 
   save(): SavedAbsences {

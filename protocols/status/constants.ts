@@ -52,5 +52,5 @@ export const STATUS_MAX_ACCUSED = 64;
 export const STATUS_MAX_ADDRESSES = 8;
 /** Length of the sketch by which own loops compare their first batches. */
 export const SKETCH_VALUES = 16;
-/** A status message names at most this many forgotten shards. One is enough to mark the result as incomplete. */
+/** A status message names at most this many absent shards. One is enough to mark the result as incomplete. */
 export const STATUS_MAX_ABSENT_SHARDS = 16;

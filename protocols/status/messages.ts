@@ -142,7 +142,7 @@ export interface Status {
   readonly siteSamples?: number | undefined;
   /** Whether the run has reached `limits.seconds`. Omitted if it has not. */
   readonly isOvertime?: boolean | undefined;
-  /** See `SiteAbsences.forgotten`. Omitted if empty, and before the peer finishes. */
+  /** The shards whose data the model lacks, by the peer's own count. Omitted if empty, and before the peer finishes. */
   readonly absentShards?: readonly number[] | undefined;
   readonly loop?: LoopStatus | undefined;
 }
@@ -262,7 +262,7 @@ export function encodeStatus(status: Status): Uint8Array {
     status.compressionStart ?? null,
     status.siteSamples ?? null,
     status.isOvertime ? 1 : null,
-    status.absentShards ?? [],
+    status.absentShards?.slice(0, STATUS_MAX_ABSENT_SHARDS) ?? [],
   ];
   const present = 1 + optional.findLastIndex((field) => (Array.isArray(field) ? field.length > 0 : field !== null));
   const name = peerOf(origin);

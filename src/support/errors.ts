@@ -37,7 +37,7 @@ export type Failure =
   | { code: 'TIMED_OUT'; waitedFor: string; timeoutMs: number; hint: string }
   /** A peer process exited before the run finished. */
   | { code: 'PEER_FAILED'; peer: string; problem: string; hint: string }
-  /** The final model is that of a part of the swarm: this peer was cut off, or a site was missing. The model is kept. */
+  /** The final model is that of a part of the swarm: this peer was cut off, a site was missing, or the buffers differ. The model is kept. */
   | { code: 'SWARM_INCOMPLETE'; problem: string; hint: string }
   /** The loss, a gradient or a weight is NaN, infinite or out of range. */
   | { code: 'TRAINING_DIVERGED'; field: string; problem: string; hint: string }

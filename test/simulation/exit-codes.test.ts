@@ -5,7 +5,7 @@ import { drawJob } from '../campaign/exit-codes/draw-job.ts';
 import { successRates } from '../campaign/exit-codes/success-rate.ts';
 
 /** A small part of what `npm run simulate -- --exit-codes` does. Each of these has once exited with 0 and a wrong model. */
-const SEEDS = [13, 18, 98, 99, 107, 124, 178, 183];
+const SEEDS = [13, 18, 98, 99, 107, 124, 178, 183, 250];
 
 test('a job that exits with 0 has saved a good model, and most jobs do', async () => {
   const failures: Failure[] = [];

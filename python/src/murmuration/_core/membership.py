@@ -168,8 +168,8 @@ class Membership:
             timeout: Seconds to wait. After that, the peer leaves, the model stays as it is, and `complete` is false.
 
         Raises:
-            MurmurationError: With the code `SWARM_INCOMPLETE`, if this peer was cut off, or if a site with its own data
-                was missing. The model can still be saved.
+            MurmurationError: With the code `SWARM_INCOMPLETE`, if this peer was cut off, a site with its own data
+                was missing, or the peers' buffers differ. The model can still be saved.
         """
         summary = self._finish(None if timeout is None else checked("timeout", timeout))
         self._leave("the run has finished")
