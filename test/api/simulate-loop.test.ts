@@ -36,13 +36,13 @@ test('copies of a loop train to one model, and give the same bits every time', a
   const results = await run();
   expect(errorOf(results[0]!.w)).toBeLessThan(0.005);
   for (const { summary, w, warnings } of results)
-    expect([summary.complete, w, warnings]).toEqual([true, results[0]!.w, []]);
+    expect([summary?.complete, w, warnings]).toEqual([true, results[0]!.w, []]);
   expect(await run()).toEqual(results);
 });
 
 test('a slower link carries fewer bytes', async () => {
   const bytesOver = async (uplinkMbits: number) =>
-    (await simulateLoop(descent(200), { peers: 3, stepMs: 50, uplinkMbits }))[0]!.summary.bytesSent;
+    (await simulateLoop(descent(200), { peers: 3, stepMs: 50, uplinkMbits }))[0]!.summary!.bytesSent;
   expect(await bytesOver(0.02)).toBeLessThan(0.5 * (await bytesOver(100)));
 });
 
@@ -61,7 +61,7 @@ test('untrusted loops expel a peer that climbs the loss', async () => {
   expect(errorOf((await run(false))[0]!.w)).toBeGreaterThan(0.02);
   const honest = (await run(true)).slice(0, 4);
   for (const { summary, w } of honest) {
-    expect(summary.warnings).toContain('PEER_EXPELLED');
+    expect(summary?.warnings).toContain('PEER_EXPELLED');
     expect(w).toEqual(honest[0]!.w);
     expect(errorOf(w)).toBeLessThan(0.005);
   }
@@ -107,7 +107,7 @@ test('a copy that crashes is called again by a start, and the seed decides the b
       },
     );
     expect(shards).toEqual([0, 1, 2, 1]);
-    return results.map(({ summary }) => summary.fingerprint);
+    return results.map(({ summary }) => summary!.fingerprint);
   };
   const fingerprints = await run(1);
   expect(fingerprints).toEqual([fingerprints[0], fingerprints[0]]);
