@@ -190,8 +190,13 @@ export class Engine {
     this.#completion.resume();
   }
 
-  /** Returns the shards whose data the final model lacks, in ascending order. Call after `finish`. */
-  missingShards(): number[] {
+  /**
+   * Returns the shards whose data the final model lacks, in ascending order. Call after `finish`.
+   *
+   * @param sharesData Whether every peer seems to have all the data. A measured skew proves that wrong.
+   */
+  missingShards(sharesData = false): number[] {
+    if (sharesData) return this.#absences.isSkewed ? this.#absences.forgotten() : [];
     // A peer cannot tell what happened while it was away, so it also takes the word of the others, if it trusts them.
     const others = this.#init.config.maxUpdateNorm === null ? [...this.node.members.all()] : [];
     const announced = others.flatMap(({ status }) => status?.absentShards ?? []);

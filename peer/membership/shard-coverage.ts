@@ -27,7 +27,7 @@ export function formatShards(shards: readonly number[]): string {
 }
 
 export function describeMissing(shards: readonly number[]): string {
-  return `no peer has trained on ${formatShards(shards)} until the end of the run, so the model lacks that data`;
+  return `the model lacks the data of ${formatShards(shards)}, which never trained or missed the end of the run`;
 }
 
 /** Tracks the planned shards on which nobody has trained. */

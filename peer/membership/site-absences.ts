@@ -14,7 +14,7 @@ const MIN_ABSENT_SHARE = 1 / 4;
 
 /** What a checkpoint keeps of `SiteAbsences`. */
 export interface SavedAbsences {
-  /** See `LoopFairness.skew`. Null until it has been measured. */
+  /** The highest `LoopFairness.skew` so far. Null until it has been measured. */
   readonly skew: number | null;
   /** Pairs of a shard and the steps that it has yet to make up. */
   readonly missedSteps: readonly (readonly [number, number])[];
@@ -62,12 +62,18 @@ export class SiteAbsences {
     // A low skew proves nothing while a site is away or has hardly trained, or just after a restart.
     const isMeasured =
       this.#jointSteps >= MEASURING_STEPS && members.everyLive(({ samples }) => samples >= MEASURING_STEPS * batchSize);
-    if (skew !== undefined && (isMeasured || skew >= FORGETTING_SKEW)) this.#skew = skew;
+    // The highest value counts, because the updates stop conflicting once the model fits all sites.
+    if (skew !== undefined && (isMeasured || skew >= FORGETTING_SKEW)) this.#skew = Math.max(this.#skew ?? 0, skew);
+  }
+
+  /** Whether the peers' updates have shown that their data is non-IID. */
+  get isSkewed(): boolean {
+    return (this.#skew ?? 0) >= FORGETTING_SKEW;
   }
 
   /** Returns the forgotten shards by this peer's count. If the skew is unknown, those that have missed most of the run. */
   forgotten(): number[] {
-    if (this.#skew !== null && this.#skew < FORGETTING_SKEW) return [];
+    if (this.#skew !== null && !this.isSkewed) return [];
     const allowed = this.#skew === null ? this.#components.steps() / 2 : 0;
     const shards = [...this.#absent].filter((shard) => this.#missedSteps.get(shard)! > allowed);
     return shards.length < MIN_ABSENT_SHARE * this.#config.peers ? [] : shards;

@@ -308,7 +308,7 @@ export class Sidecar {
       cancel?.();
     }
     this.status.mistakes.checkAtEnd();
-    const missingShards = sharesData || this.#node.metrics.swarm.samples() === 0 ? [] : this.#engine.missingShards();
+    const missingShards = this.#node.metrics.swarm.samples() === 0 ? [] : this.#engine.missingShards(sharesData);
     const lacks = missingShards.length > 0 ? { missingShards } : {};
     return this.#parts.ending.report({ ...outcome, ...lacks, isMain: outcome.isMain && !outcome.cutOff }, this.#scores);
   }

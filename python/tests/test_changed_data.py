@@ -16,6 +16,12 @@ X, Y = torch.arange(64.0)[:, None].sin(), torch.arange(64) % 7
 DATA = TensorDataset(X, Y)
 
 
+class Augmented(TensorDataset):
+    def __getitem__(self, index):
+        inputs, label = super().__getitem__(index)
+        return inputs + torch.randn(1), label
+
+
 def run(folder, *splits, steps=4, **options):
     """Splits each data in turn, trains after each, and returns the first step."""
     model = mlp()
@@ -63,14 +69,14 @@ def test_the_number_of_peers_is_no_part_of_the_data(tmp_path):
 @pytest.mark.parametrize(
     ("before", "after", "ranks", "difference"),
     [
-        (DATA, TensorDataset(-X, Y), 1, None),
-        (DATA, TensorDataset(X.flip(0), Y.flip(0)), 1, "the labels"),
-        (Subset(DATA, range(8)), Subset(DATA, range(7, 15)), 1, "the indices of its subset"),
-        (TensorDataset(X, X.repeat(1, 4)), TensorDataset(-X, -X.repeat(1, 4)), 1, None),
+        (DATA, TensorDataset(-X, Y), 1, "the inputs"),
+        (DATA, Augmented(X, Y), 1, None),
+        (DATA, TensorDataset(X.flip(0), Y.flip(0)), 1, "the inputs and in the labels"),
+        (Subset(DATA, range(8)), Subset(DATA, range(7, 15)), 1, "the indices of its subset and in the inputs"),
         (TensorDataset(X, X.repeat(1, 4)), TensorDataset(X, -X.repeat(1, 4)), 1, "the labels"),
         (DATA, Subset(DATA, range(32)), 2, None),
     ],
-    ids=["augmented", "reordered", "another subset", "augmented boxes", "other boxes", "more ranks"],
+    ids=["other inputs", "augmented", "reordered", "another subset", "other boxes", "more ranks"],
 )
 def test_only_an_exact_difference_is_refused(before, after, ranks, difference, tmp_path):
     def add(data, is_restored, ranks):

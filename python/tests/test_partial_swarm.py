@@ -19,7 +19,7 @@ def test_finish_raises_and_keeps_the_model_if_a_site_with_its_own_data_never_tra
     if shares_data:
         swarm.finish()
     else:
-        with pytest.raises(murmuration.MurmurationError, match="no peer has trained on shard 1") as raised:
+        with pytest.raises(murmuration.MurmurationError, match="lacks the data of shard 1") as raised:
             swarm.finish()
         assert raised.value.code == "SWARM_INCOMPLETE"
     assert loss_of(models[0], 0) < untrained

@@ -144,6 +144,18 @@ def test_a_plateau_scheduler_keeps_its_rate(tmp_path):
     assert optimizer.param_groups[0]["lr"] == 0.005
 
 
+def test_a_scheduler_that_is_passed_but_stepped_once_per_epoch_keeps_its_rate(tmp_path):
+    for _ in range(2):
+        model = mlp()
+        optimizer = sgd(model, 0.04)
+        scheduler = torch.optim.lr_scheduler.StepLR(optimizer, 1, 0.5)
+        swarm = murmuration.join(model, optimizer, scheduler=scheduler, state=tmp_path)
+        train(model, optimizer, 10)
+        scheduler.step()
+        swarm.leave()
+    assert optimizer.param_groups[0]["lr"] == 0.01
+
+
 def test_a_finished_run_is_refused_unless_it_is_continued_and_then_has_its_buffers(tmp_path):
     def job(**options):
         model = classifier()

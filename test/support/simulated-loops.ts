@@ -254,7 +254,7 @@ export class SimulatedLoop {
   }
 
   /** Trains for some more steps, finishes, and exits. */
-  async finish(steps = 0, timeoutMs: number | null = null): Promise<SidecarResult> {
+  async finish(steps = 0, timeoutMs: number | null = null, sharesData = false): Promise<SidecarResult> {
     await this.train(steps);
     if (this.#stepsSinceLoad !== null) await this.#settle(null);
     const { best } = await this.sidecar.end(this.#unsyncedSteps, this.#untrained);
@@ -267,7 +267,7 @@ export class SimulatedLoop {
     const hasBest = best.length > 0;
     if (hasBest) this.#readModel(evaluation.region('best'));
     this.#store('buffers', hasBest ? Float32Array.from([...this.buffer, ...this.weights]) : this.buffer);
-    const result = await this.sidecar.finish(timeoutMs);
+    const result = await this.sidecar.finish(timeoutMs, sharesData);
     if (result.report.model !== 'own') this.#download((offset, count) => this.sidecar.weights.final(offset, count));
     this.buffer[0] = this.#load('buffers');
     if (tensors.layouts.buffers.size > 1) tensors.regions.buffers!.content.readInto(bytesOf(this.weights), 4);

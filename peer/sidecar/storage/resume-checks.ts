@@ -23,7 +23,8 @@ export function requireContinuation(folder: string, end: RunEnd, { step, limit, 
   if (step > Math.max(end.step, end.limit ?? 0)) throw olderStateError(folder, end.step, step);
   const isRaised = limit === null ? end.limit !== null : limit > (end.limit ?? end.step);
   if (isRaised || isReplay || step >= end.step) return;
-  const hint = `use an empty state folder for a new run; to continue this one, raise max_steps or pass step=${end.step}`;
+  const continuing = `${limit === null ? '' : 'raise max_steps or '}pass step=${end.step}`;
+  const hint = `use an empty state folder for a new run; to train this one further, ${continuing}`;
   throw stateError(folder, `holds a run that finished at step ${formatCount(end.step)}`, hint);
 }
 

@@ -34,12 +34,20 @@ test('a site that starts late, or has left before a restart, is not missing', ()
   });
 });
 
+interface Run {
+  sign: number;
+  away: number;
+  back: number | null;
+  calmSteps?: number;
+  sharesData?: boolean;
+}
+
 describe('a site that leaves after 60 steps', () => {
   const random = seededRandom(4);
   const target = Float32Array.from({ length: 500 }, () => random.normal());
 
   /** With a `sign` of -1, the second site pulls the weights the other way. Returns what each peer finds missing. */
-  async function missingAfter({ sign, away, back }: { sign: number; away: number; back: number | null }) {
+  async function missingAfter({ sign, away, back, calmSteps = 0, sharesData = false }: Run) {
     const world = new LoopWorld(undefined, { peers: 2, size: target.length, initial: 0 });
     const train = (loop: SimulatedLoop, shard: number, steps: number) =>
       loop.train(steps, () => {
@@ -48,7 +56,7 @@ describe('a site that leaves after 60 steps', () => {
       });
     const missing: unknown[] = [];
     const finish = async (loops: SimulatedLoop[]) => {
-      for (const { report } of await Promise.all(loops.map((loop) => loop.finish())))
+      for (const { report } of await Promise.all(loops.map((loop) => loop.finish(0, null, sharesData))))
         missing.push(report.missingShards);
       for (const { sidecar } of loops) await sidecar.stop();
     };
@@ -56,6 +64,9 @@ describe('a site that leaves after 60 steps', () => {
     await world.run(async () => {
       const [first, second] = await Promise.all([start(0), start(1)]);
       await Promise.all([train(first, 0, 60), train(second, 1, 60)]);
+      // From here on, both sites agree, as they do once the model fits all data.
+      if (calmSteps > 0) sign = 1;
+      await Promise.all([train(first, 0, calmSteps), train(second, 1, calmSteps)]);
       await second.sidecar.leave('the test says so').then(() => second.sidecar.stop());
       await train(first, 0, away);
       if (back === null) {
@@ -75,6 +86,13 @@ describe('a site that leaves after 60 steps', () => {
 
   test('is missing for both peers if it has returned too late', async () => {
     expect(await missingAfter({ sign: -1, away: 40, back: 10 })).toEqual([[1], [1]]);
+  });
+
+  test.each([
+    ['the conflict had faded when it left', { calmSteps: 150 }],
+    ['its loop only seemed to share the data', { sharesData: true }],
+  ])('is missing even if %s', async (_, run) => {
+    expect((await missingAfter({ sign: -1, away: 40, back: 10, ...run }))[0]).toEqual([1]);
   });
 
   test.each([

@@ -85,16 +85,14 @@ def _fields_of(sketch: Sketch | None) -> dict[str, tuple[str, list[int]]]:
 
 
 def _difference(saved: _Entry, now: _Entry) -> str | None:
-    """Returns only a difference that augmentation cannot explain. That may change inputs, and boxes with them."""
+    """Fields with random augmentation are not compared."""
     if saved["ranks"] != now["ranks"]:
         return None
     if saved["samples"] != now["samples"]:
         return f"it had {saved['samples']:,} samples, and this data has {now['samples']:,}"
-    kinds = {
-        name: kind
-        for name, (kind, values) in now["fields"].items()
+    names = [
+        name
+        for name, (_, values) in now["fields"].items()
         if name in saved["fields"] and any(abs(a - b) > TOLERANCE for a, b in zip(values, saved["fields"][name][1]))
-    }
-    certain = ("fixed",) if "inputs" in kinds.values() else ("fixed", "labels")
-    names = [name for name, kind in kinds.items() if kind in certain]
+    ]
     return f"the difference is in {' and in '.join(names)}" if names else None

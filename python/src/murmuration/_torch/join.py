@@ -173,8 +173,10 @@ def join(
     if swarm.peers > 1:
         make_saves_atomic()
     schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
-    for each in schedulers:
-        follow(swarm._schedule, each)
+    # The checkpoint restores such a scheduler. Advancing it once per step would run it far past its end.
+    if max_steps is not None or swarm._loop_state is None or not swarm._loop_state.has_epoch_scheduler:
+        for each in schedulers:
+            follow(swarm._schedule, each)
     if loader is not None:
         if not is_split_by_hand(loader):
             swarm._refuse_shared_records("loader", "omit loader")

@@ -55,6 +55,15 @@ class LoopState:
         for optimizer in copies.optimizers:
             self._adopt(optimizer)
 
+    @property
+    def has_epoch_scheduler(self) -> bool:
+        """Whether the earlier process stepped a scheduler far less often than its optimizer."""
+        return any(
+            2 * each["count"] < self._saved["progress"] - 1
+            for each in self._saved.get("schedulers", [])
+            if "count" in each
+        )
+
     def track(self, loader: DataLoader[Any]) -> None:
         position = Position(loader, self._on_pass)
         saved = self._saved.get("positions", [])[len(self._positions) :]

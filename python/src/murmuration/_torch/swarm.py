@@ -11,8 +11,8 @@ from torch.optim import Optimizer
 from torch.utils.data import DataLoader
 
 from .._core.errors import MurmurationError
-from .._core.loss_probe import LossProbe
 from .._core.interrupts import deferred_interrupt
+from .._core.loss_probe import LossProbe
 from .._core.membership import Membership, Summary
 from .._core.peer import BestModel
 from .._core.share import Splitter, sample_count
