@@ -36,6 +36,8 @@ export class SiteAbsences {
   #missedSteps = new Map<number, number>();
   /** The shards that have missed more than `GRACE_STEPS`, and have not yet been back for as long. */
   #absent = new Set<number>();
+  /** The shards of the last round. */
+  #present = new Set<number | null>();
   #jointSteps = 0;
 
   constructor(components: SiteAbsencesComponents, config: Pick<SwarmConfig, 'peers' | 'batchSize'>) {
@@ -47,12 +49,10 @@ export class SiteAbsences {
   advance(roundSteps: number, skew: number | undefined): void {
     const { members, shard: own } = this.#components;
     const { peers, batchSize } = this.#config;
-    const present = new Set(
-      [...members.all()].flatMap((member) => (this.#isPresent(member) ? member.status!.shard : [])),
-    );
-    present.add(own.number);
+    const present = [...members.all()].flatMap((member) => (this.#isPresent(member) ? member.status!.shard : []));
+    this.#present = new Set([own.number, ...present]);
     for (let shard = 0; shard < peers; shard++) {
-      const missed = (this.#missedSteps.get(shard) ?? 0) + (present.has(shard) ? -roundSteps : roundSteps);
+      const missed = (this.#missedSteps.get(shard) ?? 0) + (this.#present.has(shard) ? -roundSteps : roundSteps);
       if (missed > 0) this.#missedSteps.set(shard, missed);
       else this.#missedSteps.delete(shard);
       if (missed > GRACE_STEPS) this.#absent.add(shard);
@@ -71,11 +71,12 @@ export class SiteAbsences {
     return (this.#skew ?? 0) >= FORGETTING_SKEW;
   }
 
-  /** Returns the forgotten shards by this peer's count. If the skew is unknown, those that have missed most of the run. */
+  /** Returns the forgotten shards by this peer's count. If the skew is unknown, a shard must have left early and for good. */
   forgotten(): number[] {
     if (this.#skew !== null && !this.isSkewed) return [];
-    const allowed = this.#skew === null ? this.#components.steps() / 2 : 0;
-    const shards = [...this.#absent].filter((shard) => this.#missedSteps.get(shard)! > allowed);
+    const hasLeftEarly = (shard: number) =>
+      !this.#present.has(shard) && this.#missedSteps.get(shard)! > this.#components.steps() / 2;
+    const shards = [...this.#absent].filter((shard) => this.isSkewed || hasLeftEarly(shard));
     return shards.length < MIN_ABSENT_SHARE * this.#config.peers ? [] : shards;
   }
 

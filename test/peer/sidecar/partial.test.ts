@@ -38,16 +38,17 @@ interface Run {
   sign: number;
   away: number;
   back: number | null;
+  jointSteps?: number;
   calmSteps?: number;
   sharesData?: boolean;
 }
 
-describe('a site that leaves after 60 steps', () => {
+describe('a site that leaves', () => {
   const random = seededRandom(4);
   const target = Float32Array.from({ length: 500 }, () => random.normal());
 
   /** With a `sign` of -1, the second site pulls the weights the other way. Returns what each peer finds missing. */
-  async function missingAfter({ sign, away, back, calmSteps = 0, sharesData = false }: Run) {
+  async function missingAfter({ sign, away, back, jointSteps = 60, calmSteps = 0, sharesData = false }: Run) {
     const world = new LoopWorld(undefined, { peers: 2, size: target.length, initial: 0 });
     const train = (loop: SimulatedLoop, shard: number, steps: number) =>
       loop.train(steps, () => {
@@ -63,7 +64,7 @@ describe('a site that leaves after 60 steps', () => {
     const start = (shard: number) => world.join(`p${shard}`, { peers: 2, shard, join: 'p0', state: `state${shard}` });
     await world.run(async () => {
       const [first, second] = await Promise.all([start(0), start(1)]);
-      await Promise.all([train(first, 0, 60), train(second, 1, 60)]);
+      await Promise.all([train(first, 0, jointSteps), train(second, 1, jointSteps)]);
       // From here on, both sites agree, as they do once the model fits all data.
       if (calmSteps > 0) sign = 1;
       await Promise.all([train(first, 0, calmSteps), train(second, 1, calmSteps)]);
@@ -82,6 +83,10 @@ describe('a site that leaves after 60 steps', () => {
 
   test('is missing if its data is non-IID, also when the job is repeated without a step', async () => {
     expect(await missingAfter({ sign: -1, away: 30, back: null })).toEqual([[1], [1], [1]]);
+  });
+
+  test('is not missing if it left before the skew could show, and has returned', async () => {
+    expect(await missingAfter({ sign: 1, jointSteps: 5, away: 60, back: 3 })).toEqual([undefined, undefined]);
   });
 
   test('is missing for both peers if it has returned too late', async () => {
