@@ -197,7 +197,7 @@ export class Engine {
    */
   missingShards(sharesData = false): number[] {
     if (sharesData) return this.#absences.isSkewed ? this.#absences.forgotten() : [];
-    // A peer cannot tell what happened while it was away, so it also takes the word of the others, if it trusts them.
+    // A peer has no record of its own absence, so it adds what trusted peers have announced.
     const others = this.#init.config.maxUpdateNorm === null ? [...this.node.members.all()] : [];
     const announced = others.flatMap(({ status }) => status?.absentShards ?? []);
     return [...new Set([...this.#absentShards(), ...announced])].sort((a, b) => a - b);

@@ -4,15 +4,20 @@ import { type Failure, runExitCodeCampaign } from '../campaign/campaign.ts';
 import { drawJob } from '../campaign/exit-codes/draw-job.ts';
 import { successRates } from '../campaign/exit-codes/success-rate.ts';
 
-/** A small part of what `npm run simulate -- --exit-codes` does. Each of these has once exited with 0 and a wrong model. */
+/** Seeds of `npm run simulate -- --exit-codes` that have found faults. */
 const SEEDS = [13, 18, 98, 99, 107, 124, 178, 183, 250];
+
+test('a job that once exited with 0 and a wrong model no longer does', async () => {
+  const failures: Failure[] = [];
+  const onFailure = (failure: Failure) => failures.push(failure);
+  for (const first of SEEDS) await runExitCodeCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
+  expect(failures).toEqual([]);
+});
 
 test('a job that exits with 0 has saved a good model, and most jobs do', async () => {
   const failures: Failure[] = [];
   const onFailure = (failure: Failure) => failures.push(failure);
-  const tally = [];
-  for (const first of SEEDS)
-    tally.push(...(await runExitCodeCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null })).tally);
+  const { tally } = await runExitCodeCampaign({ seeds: { first: 1, count: 20, step: 1 }, onFailure, trace: null });
   expect(failures).toEqual([]);
   expect(successRates(tally).filter(({ isEnough }) => !isEnough)).toEqual([]);
 });

@@ -96,7 +96,7 @@ export class LoopCompression {
     await this.#running;
     const { isUntried } = this;
     const [isTrained, isPruned] = [this.#isTrained && !isUntried, this.#isPruned && !isUntried];
-    // A new mask may be from weights that still lacked updates. The final weights tell which the swarm has trained.
+    // A new mask may be from weights that still lacked updates. The final weights show which the swarm has trained.
     if (this.#isNew) compressor.relax(false);
     if (isTrained) await runInSlices(compressor.refresh(1), pause);
     else {
