@@ -36,8 +36,8 @@ export class SiteAbsences {
   #missedSteps = new Map<number, number>();
   /** The shards that have missed more than `GRACE_STEPS`, and have not yet been back for as long. */
   #absent = new Set<number>();
-  /** The shards of the last round. */
-  #present = new Set<number | null>();
+  /** The shards that have left before the skew could show, and have not returned. */
+  #leftEarly = new Set<number>();
   #jointSteps = 0;
 
   constructor(components: SiteAbsencesComponents, config: Pick<SwarmConfig, 'peers' | 'batchSize'>) {
@@ -47,12 +47,12 @@ export class SiteAbsences {
 
   /** Call after each round. `skew` is undefined if the exchange does not measure it. */
   advance(roundSteps: number, skew: number | undefined): void {
-    const { members, shard: own } = this.#components;
+    const { members } = this.#components;
     const { peers, batchSize } = this.#config;
-    const present = [...members.all()].flatMap((member) => (this.#isPresent(member) ? member.status!.shard : []));
-    this.#present = new Set([own.number, ...present]);
+    const present = this.#presentShards();
     for (let shard = 0; shard < peers; shard++) {
-      const missed = (this.#missedSteps.get(shard) ?? 0) + (this.#present.has(shard) ? -roundSteps : roundSteps);
+      if (present.has(shard)) this.#leftEarly.delete(shard);
+      const missed = (this.#missedSteps.get(shard) ?? 0) + (present.has(shard) ? -roundSteps : roundSteps);
       if (missed > 0) this.#missedSteps.set(shard, missed);
       else this.#missedSteps.delete(shard);
       if (missed > GRACE_STEPS) this.#absent.add(shard);
@@ -71,23 +71,44 @@ export class SiteAbsences {
     return (this.#skew ?? 0) >= FORGETTING_SKEW;
   }
 
-  /** Returns the forgotten shards by this peer's count. If the skew is unknown, a shard must have left early and for good. */
+  /** Returns the forgotten shards by this peer's count. If the skew is unknown, those that have hardly trained. */
   forgotten(): number[] {
-    if (this.#skew !== null && !this.isSkewed) return [];
-    const hasLeftEarly = (shard: number) =>
-      !this.#present.has(shard) && this.#missedSteps.get(shard)! > this.#components.steps() / 2;
-    const shards = [...this.#absent].filter((shard) => this.isSkewed || hasLeftEarly(shard));
-    return shards.length < MIN_ABSENT_SHARE * this.#config.peers ? [] : shards;
+    const isTooShort = !this.isSkewed && this.#components.steps() < 2 * MEASURING_STEPS;
+    const shards = this.#suspects();
+    return isTooShort || shards.length < MIN_ABSENT_SHARE * this.#config.peers ? [] : shards;
   }
 
   save(): SavedAbsences {
-    return { skew: this.#skew, missedSteps: [...this.#missedSteps].filter(([shard]) => this.#absent.has(shard)) };
+    return {
+      skew: this.#skew,
+      missedSteps: this.#suspects().map((shard) => [shard, this.#missedSteps.get(shard) ?? 0]),
+    };
   }
 
   restore({ skew, missedSteps }: SavedAbsences): void {
     this.#skew = skew;
     this.#missedSteps = new Map(missedSteps.filter(([shard]) => shard < this.#config.peers));
     this.#absent = new Set(this.#missedSteps.keys());
+    this.#leftEarly = new Set(this.#absent);
+  }
+
+  #suspects(): number[] {
+    if (this.#skew !== null) return this.isSkewed ? [...this.#absent] : [];
+    const { peers, batchSize } = this.#config;
+    const present = this.#presentShards();
+    for (const { live, status, samples } of this.#components.members.all()) {
+      if (live || status === null || status.shard === null || present.has(status.shard)) continue;
+      // A learner's peer that has missed no round has finished, however slow it was.
+      const hasLeft = status.loop ? status.shard < peers : this.#missedSteps.has(status.shard);
+      if (hasLeft && samples < MEASURING_STEPS * batchSize) this.#leftEarly.add(status.shard);
+    }
+    return [...this.#leftEarly];
+  }
+
+  #presentShards(): Set<number | null> {
+    const { members, shard: own } = this.#components;
+    const present = [...members.all()].filter((member) => this.#isPresent(member));
+    return new Set([own.number, ...present.map(({ status }) => status!.shard)]);
   }
 
   /** A site that returns makes up for its absence only from its first step on. */

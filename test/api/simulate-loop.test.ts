@@ -100,9 +100,9 @@ test('a copy that crashes is called again by a start, and the seed decides the b
         seed,
         faults: [
           { kind: 'relink', atMs: 0, links: { jitterMs: 200 } },
-          { kind: 'crash', atMs: 4000, peer: 1 },
-          { kind: 'crash', atMs: 4000, peer: 2 },
-          { kind: 'start', atMs: 5000, peer: 1 },
+          { kind: 'crash', atMs: 7000, peer: 1 },
+          { kind: 'crash', atMs: 7000, peer: 2 },
+          { kind: 'start', atMs: 8000, peer: 1 },
         ],
       },
     );

@@ -74,9 +74,16 @@ test('without a step time, the script is timed first', async () => {
   expect(peers).toMatchObject([{ starts: 1, samples: 100 }]);
 });
 
-test('a run that one peer survives is a success', async () => {
-  const file = await writeScenario({ step: { ms: 1000 }, faults: [{ kind: 'crash', atMs: 9000, peer: 0 }] });
-  expect(await workplace.run('run', file)).toMatchObject({ status: 0 });
+test.each([
+  ['is a success', 30_000, { status: 0 }],
+  [
+    'fails if the other had data of its own and hardly trained',
+    9_000,
+    { status: 1, stdout: expect.stringContaining('lacks the data of shard 0') },
+  ],
+])('a run that one peer survives %s', async (_, atMs, expected) => {
+  const file = await writeScenario({ step: { ms: 1000 }, faults: [{ kind: 'crash', atMs, peer: 0 }] });
+  expect(await workplace.run('run', file)).toMatchObject(expected);
 });
 
 test.each([
