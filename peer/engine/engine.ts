@@ -196,7 +196,7 @@ export class Engine {
    * @param sharesData Whether every peer seems to have all the data. A measured skew proves that wrong.
    */
   missingShards(sharesData = false): number[] {
-    if (sharesData) return this.#absences.isSkewed ? this.#absences.forgotten() : [];
+    if (sharesData) return this.#absences.isSkewed ? this.#withoutExpelled(this.#absences.forgotten()) : [];
     // A peer has no record of its own absence, so it adds what trusted peers have announced.
     const others = this.#init.config.maxUpdateNorm === null ? [...this.node.members.all()] : [];
     const announced = others.flatMap(({ status }) => status?.absentShards ?? []);
@@ -204,7 +204,13 @@ export class Engine {
   }
 
   #absentShards(): number[] {
-    return [...this.coverage.missing(), ...this.#absences.forgotten()];
+    return this.#withoutExpelled([...this.coverage.missing(), ...this.#absences.forgotten()]);
+  }
+
+  /** The model is meant to lack what an expelled peer has taught it. */
+  #withoutExpelled(shards: readonly number[]): number[] {
+    const expelled = this.node.exchange.expulsions?.shards ?? [];
+    return shards.filter((shard) => !expelled.includes(shard));
   }
 
   /** Leaves while the other peers keep training. See `Completion.leave`. */

@@ -38,6 +38,11 @@ export class Expulsions {
     if (hasNewAccusation) this.#init.announce();
   }
 
+  /** The shards of the peers that have been expelled. */
+  get shards(): number[] {
+    return [...this.#expelled].flatMap((peer) => this.#components.members.get(peer)?.status?.shard ?? []);
+  }
+
   /** Counts the votes, and returns the other peers that are newly expelled. */
   decide(): readonly PeerName[] {
     const { members, connector, reporter } = this.#components;

@@ -67,6 +67,15 @@ test('untrusted loops expel a peer that climbs the loss', async () => {
   }
 });
 
+test('a peer that has been expelled does not count as a missing site', async () => {
+  const gainOf = (shard: number) => (shard === 3 ? -4 : 1);
+  const results = await simulateLoop(descent(400, { gainOf, isUntrusted: true }), { peers: 4, stepMs: 100 });
+  for (const { summary, w } of results.slice(0, 3)) {
+    expect(summary?.warnings).toContain('PEER_EXPELLED');
+    expect(errorOf(w)).toBeLessThan(0.005);
+  }
+});
+
 test('on a slow link, loops stream partitions that span their tensors, and learn from each other', async () => {
   const loop = async (join: SimulatedJoin, shard: number) => {
     const tensors = { a: new Float32Array(50_001), b: new Float32Array(90_000) };
