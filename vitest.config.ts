@@ -57,7 +57,6 @@ const V8_FLAGS = ['--max-semi-space-size=64', '--initial-old-space-size=1024', '
 
 const SETUP_FILES = [
   'test/run/measure-file.ts',
-  'src/system/polyfill.ts',
   'test/support/property-seed.ts',
   'test/support/typed-array-equality.ts',
 ];
@@ -78,7 +77,7 @@ function project({ exclude = [], ...options }: Options): TestProjectInlineConfig
       maxWorkers: availableParallelism(),
       execArgv: V8_FLAGS,
       // `npm test` starts vitest several times, and each would transform the same sources again.
-      experimental: { fsModuleCache: true },
+      fsModuleCache: true,
       ...options,
     },
   };

@@ -1,5 +1,4 @@
 /** Helpers that the API functions load on first use. */
-import '../src/system/polyfill.ts';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';

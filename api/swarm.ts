@@ -2,7 +2,6 @@
  * `murmuration/swarm`: the exchange without the built-in trainer. Keep your own loop with `joinSwarm`, or bring a
  * `Learner` and run it in the simulator or as a real peer. This entry point loads neither TensorFlow.js nor a data reader.
  */
-import '../src/system/polyfill.ts';
 
 export type { LearnerInfo } from '../peer/accumulator/accumulator-client.ts';
 export type { BatchLosses, LossProbe } from '../peer/accumulator/guards/loss-probe.ts';

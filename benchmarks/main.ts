@@ -1,4 +1,3 @@
-import '../src/system/polyfill.ts';
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';

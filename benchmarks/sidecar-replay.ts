@@ -115,7 +115,7 @@ export class ReplayedSidecar {
       await run(this.#rule.upload(this.#noise.subarray(shift, shift + count), range.low));
       rounds.push(await this.#publish(partition, rate));
       await this.host.absorb((await arrived).flat());
-      for (let from: number | null = 0; from !== null; ) {
+      for (let from: number | null = 0; from !== null;) {
         const { next }: Collected = await run(this.#weights.collect(this.#entries, [{ low: from, high: this.#size }]));
         from = next;
       }

@@ -1,6 +1,5 @@
 /** The `murmur` command of the Python package: everything that a user's own loop needs, without the built-in trainer. */
 import '../src/system/no-debugger.ts';
-import '../src/system/polyfill.ts';
 import { CommanderError } from 'commander';
 import { guardOutput } from '../src/support/printable.ts';
 import { printError } from './exit-status.ts';

@@ -1,6 +1,5 @@
 #!/usr/bin/env node
 import '../src/system/no-debugger.ts';
-import '../src/system/polyfill.ts';
 import { once } from 'node:events';
 import { CommanderError } from 'commander';
 import { ARGUMENTS_TO_COME } from '../runner/local/prepared-process.ts';

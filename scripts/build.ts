@@ -115,7 +115,7 @@ function entryCode(text: string): string {
 }
 
 /**
- * Converts a shared chunk to CommonJS, which Node 20 loads faster. Only user scripts are still loaded with `import()`.
+ * Converts a shared chunk to CommonJS, which the code cache can hold. Only user scripts are still loaded with `import()`.
  * Exports are plain properties: esbuild's getters make reading a constant in a loop a hundred times slower.
  */
 async function sharedCode(text: string): Promise<string> {
@@ -127,7 +127,7 @@ async function sharedCode(text: string): Promise<string> {
     {
       format: 'cjs',
       platform: 'node',
-      target: 'node20',
+      target: 'node24',
       minifyWhitespace: true,
       lineLimit: LINE_LIMIT,
       define: { 'import.meta.url': 'ownUrl' },
@@ -164,7 +164,7 @@ const { outputFiles, metafile } = await build({
   chunkNames: `${shared}/[hash]`,
   format: 'esm',
   platform: 'node',
-  target: 'node20',
+  target: 'node24',
   external: separate,
   // The built-in scenarios import the package by its name, so that their copies run anywhere.
   alias: { murmuration: './api/index.ts' },

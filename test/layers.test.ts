@@ -223,6 +223,6 @@ describe('files', () => {
     const silent = sources.filter(
       ({ path, exports }) => !exports && !entries(path) && !/-(thread|process)\.ts$/.test(path),
     );
-    expect(silent.map(({ path }) => path)).toEqual(['src/system/no-debugger.ts', 'src/system/polyfill.ts']);
+    expect(silent.map(({ path }) => path)).toEqual(['src/system/no-debugger.ts']);
   });
 });

@@ -8,17 +8,13 @@ permissions:
 
 jobs:
   node:
-    name: npm test on Node ${{ matrix.node }}
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24]
+    name: npm test
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: "${{ matrix.node }}" }
+        with: { node-version: 26 }
       - run: npm install && npm test
 
   suite:
@@ -29,11 +25,13 @@ jobs:
         suite: [slow --shard 1/2, slow --shard 2/2, datasets, native, webgpu, python, frameworks, registries, root]
     runs-on: ubuntu-latest
     # The packages are Debian's, and network namespaces need privileges.
-    container: { image: "node:22-bookworm", options: --privileged --init --shm-size 2g }
+    container: { image: "node:26-bookworm", options: --privileged --init --shm-size 2g }
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: .ci/install-packages && apt-get install --yes python3-venv python3-dev
+      - uses: actions/setup-python@v5
+        with: { python-version-file: .python-version }
+      - run: .ci/install-packages
       - if: matrix.suite == 'datasets' || matrix.suite == 'root'
         run: .ci/download-datasets
       - run: npm install && npm test -- ${{ matrix.suite }}
@@ -49,9 +47,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 22 }
+        with: { node-version: 26 }
       - uses: actions/setup-python@v5
-        with: { python-version: "3.11" }
+        with: { python-version-file: .python-version }
       - run: npm install
       - run: pip install -r python/requirements/pytorch.txt -c python/requirements/constraints.txt
       - run: python python/release.py

@@ -23,7 +23,7 @@ export class ClientProbe {
   /** Overwrites the weights for each request, and restores them at the end. */
   async run(client: SidecarLink, transfer: TensorTransfer, weights: readonly LoopTensor[]): Promise<void> {
     let batches: unknown[] = [];
-    for (let losses: number[] = []; ; ) {
+    for (let losses: number[] = []; ;) {
       const { next, batches: count } = await client.request({ op: 'probe', losses });
       if (next === null) break;
       if (next.draws) batches = Array.from({ length: count }, () => this.#draw());

@@ -94,7 +94,7 @@ export async function readTensors(path: string): Promise<StoredTensor[]> {
 }
 
 async function fill(values: Float32Array, blocks: AsyncGenerator<StoredBlock>, dtype: FloatType): Promise<void> {
-  for (let at = 0; at < values.length; ) {
+  for (let at = 0; at < values.length;) {
     const block = toFloats((await blocks.next()).value!.bytes, dtype);
     values.set(block, at);
     at += block.length;

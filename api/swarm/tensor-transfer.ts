@@ -29,7 +29,7 @@ export class TensorTransfer {
     let position = 0;
     for (const tensor of tensors) {
       const values = await tensor.read();
-      for (let done = 0; done < values.length; ) {
+      for (let done = 0; done < values.length;) {
         const { slot, offset, count } = this.#chunkAt(position, total);
         if (position === offset) await inFlight[slot];
         const piece = values.subarray(done, done + offset + count - position);
@@ -56,7 +56,7 @@ export class TensorTransfer {
     let position = 0;
     for (const tensor of tensors) {
       await tensor.write(async (values) => {
-        for (let done = 0; done < values.length; ) {
+        for (let done = 0; done < values.length;) {
           const { slot, offset, count } = this.#chunkAt(position, total);
           await inFlight[slot];
           const piece = values.subarray(done, done + offset + count - position);
@@ -86,7 +86,7 @@ export class TensorTransfer {
 
   /** Adds the received updates to the trainable tensors. */
   async collect(tensors: readonly LoopTensor[]): Promise<void> {
-    for (let from: number | null = 0; from !== null; ) {
+    for (let from: number | null = 0; from !== null;) {
       const response: Responses['collect'] = await this.#client.request({
         op: 'collect',
         stage: null,

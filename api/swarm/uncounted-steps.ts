@@ -16,7 +16,7 @@ export async function hasUncountedSteps(
   isOver: () => boolean,
 ): Promise<boolean> {
   let last = firstSample;
-  for (let changes = 0; changes < SUSPICIOUS_CHANGES; ) {
+  for (let changes = 0; changes < SUSPICIOUS_CHANGES;) {
     await setTimeout(INTERVAL_MS, undefined, { ref: false });
     if (isOver()) return false;
     const sample = await sampleOf(weights);

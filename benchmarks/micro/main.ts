@@ -4,7 +4,6 @@
  *
  * Usage: npm run bench [-- --json]
  */
-import '../../src/system/polyfill.ts';
 import { useKernelThreads } from '../../trainer/compute/kernel-set.ts';
 import { codecRows, entropyRows } from './codec.ts';
 import { goodputRows } from './goodput.ts';

@@ -1,4 +1,3 @@
-import '../../src/system/polyfill.ts';
 import { parseArgs } from 'node:util';
 import { runCell, type StudyExchange, secondsToTarget, settledSeconds } from './controller-cell.ts';
 

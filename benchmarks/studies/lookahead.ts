@@ -1,4 +1,3 @@
-import '../../src/system/polyfill.ts';
 import { parseArgs } from 'node:util';
 import { findDataset } from '../local-datasets.ts';
 import { accuracyOfCell, type Cell } from './mnist-cell.ts';

@@ -1,4 +1,3 @@
-import '../../src/system/polyfill.ts';
 import { parseArgs } from 'node:util';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { findDataset } from '../local-datasets.ts';

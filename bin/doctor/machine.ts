@@ -6,11 +6,11 @@ import { homedir } from 'node:os';
 import { promisify } from 'node:util';
 import { nativeProblem } from '../../src/kernels/workspace.ts';
 import { formatBytes } from '../../src/support/format.ts';
+import { OLDEST_NODE } from '../../src/version.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
 
 const run = promisify(execFile);
 const TOOL_TIMEOUT_MS = 10_000;
-const LEAST_NODE = 20;
 /** Enough for a data set, its cache, and the checkpoints and model files of a large model. */
 const LEAST_FREE_BYTES = 2 ** 30;
 
@@ -29,9 +29,9 @@ export function machineFindings(port: number): Promise<Finding>[] {
 
 async function nodeVersion(): Promise<Finding> {
   const found = `${process.version} on ${process.platform}-${process.arch}`;
-  return Number(process.versions.node.split('.')[0]) >= LEAST_NODE
+  return Number(process.versions.node.split('.')[0]) >= OLDEST_NODE
     ? good('node', found)
-    : bad('node', found, `install Node ${LEAST_NODE} or later`);
+    : bad('node', found, `install Node ${OLDEST_NODE} or later`);
 }
 
 async function kernels(): Promise<Finding> {

@@ -48,7 +48,7 @@ export async function buildBinding(
   await mkdir(join(packageFolder, dirname(binding)), { recursive: true });
   const library = join('deps', 'tensorflow');
   const args = [
-    ...['-std=c++17', '-O2', '-fPIC', '-shared', '-w', `-DNAPI_VERSION=${NAPI_VERSION}`],
+    ...['-std=c++23', '-O2', '-fPIC', '-shared', '-w', `-DNAPI_VERSION=${NAPI_VERSION}`],
     ...[`-I${napiHeaders}`, `-I${join(library, 'include')}`],
     ...['tfjs_backend.cc', 'tfjs_binding.cc'].map((source) => join('binding', source)),
     ...[`-L${library}`, '-l:libtensorflow_cc.so.2', '-l:libtensorflow_framework.so.2'],

@@ -17,8 +17,11 @@ const instructionSets: Readonly<Record<string, { lanes: number; rows: number; fl
   plain: { lanes: 4, rows: 6, flags: [] },
 };
 
-/** The translation units and their extra flags. The flags of `loops` make it round exactly as JavaScript does. */
-const units = { addon: [], loops: ['-ffp-contract=off', '-fno-trapping-math'] };
+/**
+ * The translation units and their extra flags. GCC would not fuse the multiply-adds of the smallest tiles in `addon`, so
+ * results would depend on the thread count. The flags of `loops` make it round exactly as JavaScript does.
+ */
+const units = { addon: ['--param=avoid-fma-max-bits=0'], loops: ['-ffp-contract=off', '-fno-trapping-math'] };
 
 /** Whether the compiled kernels exist and are at least as new as their sources. */
 export async function hasNativeKernels(folder: string): Promise<boolean> {
@@ -44,7 +47,7 @@ export async function buildNativeKernels(folder: string, env: NodeJS.ProcessEnv,
     throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: 'native', problem, hint });
   });
   const shared = [
-    '-std=c++17',
+    '-std=c++23',
     '-O3',
     '-fno-math-errno',
     '-fPIC',

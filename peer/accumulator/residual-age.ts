@@ -115,7 +115,7 @@ function overlaps(
   visit: (oldPartition: number, newPartition: number, share: number) => void,
 ): void {
   // Positions refer to a vector of `from * to` entries, so that all boundaries are integers.
-  for (let old = 0, next = 0; old < from && next < to; ) {
+  for (let old = 0, next = 0; old < from && next < to;) {
     const low = Math.max(old * to, next * from);
     const high = Math.min((old + 1) * to, (next + 1) * from);
     visit(old, next, (high - low) / to);

@@ -250,7 +250,7 @@ export class CatchUp {
     const { clock, members } = this.#components;
     const { signal } = this.#stop;
     const pause = (ms: number) => sleep(clock, ms / this.#speedup, signal);
-    for (let turn = 0; !signal.aborted; ) {
+    for (let turn = 0; !signal.aborted;) {
       const source = this.ready ? null : this.#nextSource(turn);
       if (source === null) {
         turn = 0;

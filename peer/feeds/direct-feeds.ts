@@ -93,7 +93,7 @@ export class DirectFeeds implements Feeds {
   async #followLoop(owner: PeerName): Promise<void> {
     const { signal } = this.#stop;
     let emptyTries = 0;
-    for (let turn = 0; !signal.aborted; ) {
+    for (let turn = 0; !signal.aborted;) {
       const forwarder = this.#holds === 0 ? this.#routes.forwarderOf(owner) : null;
       if (forwarder !== null) {
         await this.#forwardedFeed(owner, forwarder);
@@ -129,7 +129,7 @@ export class DirectFeeds implements Feeds {
     const timeout = new Timeout(this.#clock, Math.min(MAX_WAIT_MS, waitMs));
     const holds = this.#timesHeld;
     let isBack = false;
-    for (let wasThere = this.#isReachable(owner); !signal.aborted && !timeout.hasElapsed && !isBack; ) {
+    for (let wasThere = this.#isReachable(owner); !signal.aborted && !timeout.hasElapsed && !isBack;) {
       await firstNotified([this.#members.changes, this.#released, timeout], signal);
       const isThere = this.#isReachable(owner);
       isBack = (isThere && !wasThere) || this.#timesHeld > holds;

@@ -61,7 +61,7 @@ export class WeightTransfer {
     const { tensors, size } = this.#layout;
     const { positions, values } = entriesIn(chunk);
     const added: EntrySums[] = [];
-    for (let low: number | null = 0; low !== null; ) {
+    for (let low: number | null = 0; low !== null;) {
       const { pieces, next }: Collected = runAtOnce(
         this.#weights.collect({ positions, values }, [{ low, high: size }]),
       );

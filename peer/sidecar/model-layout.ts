@@ -1,4 +1,3 @@
-import { constants as bufferLimits } from 'node:buffer';
 import * as z from 'zod';
 import {
   MAX_TENSOR_NAME_LENGTH,
@@ -11,8 +10,8 @@ import { outputAxes } from '../../src/compression/named/geometry.ts';
 import { concatenate, type TensorLayout, type TensorSpec } from '../../src/sum/tensor-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
-/** A pass over a larger model would take more updates than a frame can number. Node 20's arrays end at 2^32 entries. */
-export const MAX_PARAMETERS = Math.min(2 ** 35, bufferLimits.MAX_LENGTH);
+/** A pass over a larger model would take more updates than a frame can number. */
+export const MAX_PARAMETERS = 2 ** 35;
 /** Peers can copy frozen tensors from each other up to this many values. A pretrained base model is only compared. */
 const MAX_COPIED_CONSTANTS = 2 ** 25;
 /** Peers copy buffers up to this total size at the end even if they have not changed. A quantized base model is larger. */

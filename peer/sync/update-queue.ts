@@ -201,7 +201,7 @@ function gather(positions: Uint32Array, values: Float32Array, shift: number): nu
 
 /** Splits an update at block boundaries, skipping empty blocks and the zeros of a dense update. */
 function* splitByBlock({ positions, offset, values, lease }: LeasedDelta): Generator<SparseUpdate> {
-  for (let low = 0; low < values.length; ) {
+  for (let low = 0; low < values.length;) {
     const end = (blockOf(offset + (positions?.[low] ?? low)) + 1) * BLOCK_POSITIONS - offset;
     const high = positions === null ? end : countBelow(positions, end);
     const part =

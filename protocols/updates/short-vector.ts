@@ -37,7 +37,7 @@ export function encodeShortVector(vector: ShortVector): Uint8Array {
 export function decodeShortVector(bytes: Uint8Array): ShortVector {
   const vector: [Alias, number][] = [];
   let count = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     if (vector.length === MAX_FEED_ORIGINS) throw invalid(`has more than ${MAX_FEED_ORIGINS} origins`);
     const alias = Buffer.from(bytes.subarray(at, at + ALIAS_BYTES)).toString('hex');
     at += ALIAS_BYTES;

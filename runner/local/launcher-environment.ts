@@ -126,7 +126,7 @@ export function jobId(env: Environment): string | null {
 /** MPICH names its job in no variable. Each of its processes descends from a proxy that has the address of mpiexec. */
 function hydraControlPort(): string | null {
   try {
-    for (let pid = process.ppid; pid > 1; ) {
+    for (let pid = process.ppid; pid > 1;) {
       const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
       if (words[0]!.endsWith('hydra_pmi_proxy')) return words[words.indexOf('--control-port') + 1]!;
       pid = Number(/^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]);

@@ -1,6 +1,5 @@
 /** The child process with which the Python client saves and loads `.mur` files. See README.md. */
 import '../../src/system/no-debugger.ts';
-import '../../src/system/polyfill.ts';
 import { pipeline } from 'node:stream/promises';
 import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
 import { headerSchema } from '../../src/formats/mur/named/header.ts';

@@ -1,5 +1,6 @@
 /** A thread of the sidecar's pool. It imports no schemas, which would take 6 MB in each thread. */
 
+import { parentPort } from 'node:worker_threads';
 import { hashJob } from '../../peer/accumulator/accumulator-snapshots.ts';
 import { decodeJob } from '../../peer/accumulator/decoded-updates.ts';
 import { digestJob } from '../../peer/accumulator/region.ts';
@@ -11,8 +12,6 @@ import { accumulateJob } from '../../peer/sync/rule/accumulate-job.ts';
 import { encodeJob } from '../../peer/sync/update-encoder.ts';
 import { useSmallPages } from '../../src/kernels/workspace.ts';
 import { serveJobs } from '../../src/system/thread-pool.ts';
-import '../../src/system/polyfill.ts';
-import { parentPort } from 'node:worker_threads';
 
 useSmallPages();
 serveJobs(parentPort!, [

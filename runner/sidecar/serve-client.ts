@@ -37,7 +37,7 @@ function sendHeartbeat(): void {
 function yieldToIo(): Promise<void> {
   // Most updates are garbage as soon as they have been applied.
   collectGarbage();
-  return new Promise(setImmediate);
+  return new Promise((resolve) => setImmediate(resolve));
 }
 
 async function respond(message: unknown): Promise<object> {

@@ -46,7 +46,7 @@ export class SharedFile {
     view: Float32Array,
   ): void {
     if (this.#isMapped) return;
-    for (let done = 0; done < view.byteLength; ) {
+    for (let done = 0; done < view.byteLength;) {
       const count = this.#guarded(() =>
         transfer(this.#descriptor, view, done, view.byteLength - done, view.byteOffset + done),
       );

@@ -1,8 +1,8 @@
+import { availableParallelism } from 'node:os';
 import { extname } from 'node:path';
 import type { JobPool } from '../../src/kernels/job-pool.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { startThreadPool } from '../../src/system/thread-pool.ts';
-import { usableCores } from '../../src/system/usable-cores.ts';
 import { type Environment, variableIn } from './environment.ts';
 
 /** The loop needs a core, and the sidecar's main thread a part of one. */
@@ -25,7 +25,7 @@ export function poolThreadsFor(parameters: number, cores: number): number {
 /** Throws CONFIG_INVALID. */
 export function startSidecarPool(parameters: number, env: Environment): Promise<JobPool> {
   const field = 'MURMUR_THREADS';
-  const threads = Number(variableIn(env, field) ?? poolThreadsFor(parameters, usableCores()));
+  const threads = Number(variableIn(env, field) ?? poolThreadsFor(parameters, availableParallelism()));
   if (Number.isInteger(threads) && threads >= 0 && threads <= MAX_FORCED_THREADS)
     return startThreadPool(WORKER, threads);
   const problem = `must be a whole number from 0 to ${MAX_FORCED_THREADS}`;

@@ -3,7 +3,6 @@
  * leaves the swarm when that stream closes, which it also does if the parent dies. See README.md.
  */
 import '../../src/system/no-debugger.ts';
-import '../../src/system/polyfill.ts';
 import { enableCodeCache } from '../../src/system/code-cache.ts';
 import { useStartupFlags } from './garbage-collection.ts';
 import { proxyToSimulator, SIMULATOR_VARIABLE } from './simulator-proxy.ts';

@@ -7,6 +7,7 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
+import { OLDEST_NODE } from '../../src/version.ts';
 import { createFreshFolder, RunFolder, safeFolderName } from '../local/run-folder.ts';
 import { FILES, type Job } from './agent/protocol.ts';
 import type { FollowedHost } from './followed-host.ts';
@@ -268,13 +269,13 @@ export class Launcher {
     const platform = await startWith(secrets.set(FILES.variables, jsonOf(variables)));
     if (platform === null) return;
     if (platform === `${type()} ${machine()}`) {
-      this.#notify(`found no Node.js 20.19 or later on ${name}; sending this machine's`);
+      this.#notify(`found no Node.js ${OLDEST_NODE} or later on ${name}; sending this machine's`);
       if ((await startWith(new Map([[FILES.node, await readFile(process.execPath)]]))) === null) return;
     }
     throw new MurmurError({
       code: 'PEER_FAILED',
       peer: `on ${name}`,
-      problem: 'has no Node.js 20.19 or later',
+      problem: `has no Node.js ${OLDEST_NODE} or later`,
       hint: 'put it on the PATH of ssh commands, or link it as ~/.local/bin/node',
     });
   }

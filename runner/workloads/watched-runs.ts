@@ -72,7 +72,7 @@ export function runOfHeader(address: string, header: string): FollowedRun {
 
 /** Yields a file's content and anything appended later, like `tail -f`, until `signal` aborts. */
 export async function* followFile(file: string, clock: Clock, signal: AbortSignal): AsyncIterable<Buffer> {
-  for (let from = 0; !signal.aborted; ) {
+  for (let from = 0; !signal.aborted;) {
     const found = await nodeDisk.open(file);
     while (found !== null && from < found.size) {
       const chunk = found.read(from, Math.min(CHUNK_BYTES, found.size - from));

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
-import * as nodeModule from 'node:module';
+import { registerHooks } from 'node:module';
 import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
@@ -61,10 +61,8 @@ export async function loadScenario(nameOrFile: string): Promise<ScenarioDefiniti
 
 async function importUserScript(given: string, file: string): Promise<ScenarioDefinition> {
   // Loader hooks run in reverse order of registration, and tsx relies on ours to mark scripts as ES modules.
-  const isTypeScript = file.endsWith('ts');
-  // Hooks that run in this thread save starting another one, which tsx needs anyway.
-  if (isTypeScript || !resolveOwnNameInThread()) resolveOwnName();
-  if (isTypeScript) await readTypeScript();
+  resolveOwnName();
+  if (file.endsWith('ts')) await readTypeScript();
   try {
     return await importScenario(new URL('?scenario', pathToFileURL(file)));
   } catch (error) {
@@ -83,7 +81,6 @@ async function importScenario(url: URL): Promise<ScenarioDefinition> {
 
 let readsTypeScript = false;
 let resolvesOwnName = false;
-let hasThreadHooks = false;
 
 async function readTypeScript(): Promise<void> {
   if (readsTypeScript) return;
@@ -98,30 +95,13 @@ async function readTypeScript(): Promise<void> {
 function resolveOwnName(): void {
   if (resolvesOwnName) return;
   resolvesOwnName = true;
-  const hook = `export async function resolve(specifier, context, next) {
-    if (specifier === 'murmuration') return ${JSON.stringify(OWN_ENTRY)};
-    const found = await next(specifier, context);
-    return ${SCRIPT_URL}.test(found.url) ? { ...found, format: 'module' } : found;
-  }`;
-  nodeModule.register(`data:text/javascript,${encodeURIComponent(hook)}`);
-}
-
-type Resolve = (specifier: string, context: unknown, next?: Resolve) => { readonly url: string };
-
-/** Like `resolveOwnName`. Returns false before Node 22.15, which lacks such hooks. */
-function resolveOwnNameInThread(): boolean {
-  const { registerHooks } = nodeModule as { registerHooks?: (hooks: { resolve: Resolve }) => unknown };
-  if (registerHooks === undefined) return false;
-  if (hasThreadHooks) return true;
-  hasThreadHooks = true;
   registerHooks({
     resolve(specifier, context, next) {
       if (specifier === 'murmuration') return OWN_ENTRY;
-      const found = next!(specifier, context);
+      const found = next(specifier, context);
       return SCRIPT_URL.test(found.url) ? { ...found, format: 'module' } : found;
     },
   });
-  return true;
 }
 
 function notFound(given: string, names: readonly string[]): MurmurError {

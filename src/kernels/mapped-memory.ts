@@ -2,7 +2,7 @@
 import { isNative, run } from './workspace.ts';
 
 const SYSTEM_PAGE_BYTES = 4096;
-/** Node 20 has no larger external buffer. */
+/** Larger ranges are copied. */
 const MAX_MAPPED_BYTES = 2 ** 32 - 1;
 
 /** The place of a mapped buffer, by which another thread can open it. */

@@ -155,7 +155,7 @@ export function addRowMagnitudes(
   shift: number,
 ): number {
   total[0] = 0;
-  for (let low = 0; low < values.length; ) {
+  for (let low = 0; low < values.length;) {
     // A strip has whole rows, so that each sum is rounded once.
     const rowOf = (k: number) => Math.floor((shift + positions[k]!) / columns);
     const first = rowOf(low);
@@ -172,7 +172,7 @@ export function addRowMagnitudes(
 /** Like `addRowMagnitudes`, for consecutive entries from the index `first` on. */
 export function addDenseRowMagnitudes(sums: Float32Array, columns: number, values: Int32Array, first: number): number {
   total[0] = 0;
-  for (let low = 0; low < values.length; ) {
+  for (let low = 0; low < values.length;) {
     const high = Math.min(values.length, columns * Math.ceil((first + low + stripEntries()) / columns) - first);
     const rows = sliceOf(sums, Math.floor((first + low) / columns), Math.ceil((first + high) / columns));
     const skipped = (first + low) % columns;

@@ -98,7 +98,7 @@ function readPart(path: string, from: number, length: number): Uint8Array {
   try {
     const file = openSync(path, 'r');
     try {
-      for (let at = 0; at < length; ) {
+      for (let at = 0; at < length;) {
         const read = readSync(file, bytes, at, length - at, from + at);
         if (read === 0) throw truncated(path, from + at);
         at += read;

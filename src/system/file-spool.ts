@@ -39,7 +39,7 @@ export class FileSpool implements Spool {
   }
 
   readInto(into: Uint8Array, at: number): void {
-    for (let done = 0; done < into.length; ) {
+    for (let done = 0; done < into.length;) {
       const count = this.#guarded(() => readSync(this.#descriptor, into, done, into.length - done, at + done));
       if (count === 0) throw new RangeError('attempt to read past the end of a spool');
       done += count;
@@ -60,7 +60,7 @@ export class FileSpool implements Spool {
   /** A failed write empties the spool, so that it does not keep the disk full until it is garbage collected. */
   set(bytes: Uint8Array, at: number): void {
     try {
-      for (let done = 0; done < bytes.length; ) {
+      for (let done = 0; done < bytes.length;) {
         done += writeSync(this.#descriptor, bytes, done, bytes.length - done, at + done);
       }
     } catch (error) {

@@ -6,7 +6,7 @@ export interface MemoryUse {
   readonly externalBytes: number;
 }
 
-/** Returns the process's memory use. Worker heaps count only toward `rssBytes`, as older Node cannot report them. */
+/** Returns the process's memory use. Worker heaps count only toward `rssBytes`. */
 export function memoryOfProcess(): MemoryUse {
   const { rss, heapUsed, external } = process.memoryUsage();
   return { rssBytes: rss, heapUsedBytes: heapUsed, externalBytes: external };

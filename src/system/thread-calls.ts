@@ -15,9 +15,9 @@ type Answer = { readonly id: number } & Outcome;
 /** A handler's result whose `buffers` are transferred to the other thread instead of copied. */
 export class TransferResult {
   readonly value: unknown;
-  readonly buffers: readonly ArrayBuffer[];
+  readonly buffers: ArrayBuffer[];
 
-  constructor(value: unknown, buffers: readonly ArrayBuffer[]) {
+  constructor(value: unknown, buffers: ArrayBuffer[]) {
     this.value = value;
     this.buffers = buffers;
   }

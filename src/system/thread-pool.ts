@@ -157,7 +157,7 @@ class ThreadPool implements JobPool {
     job: Job<Input, Output>,
     { prepare, conclude }: Steps<Item, Input, Output>,
   ): SlicedTask {
-    for (let first = 0; first < items.length; ) {
+    for (let first = 0; first < items.length;) {
       yield this.#mutex.run(async () => {
         const inputs = new Inputs(new Staging(this.#stagingBuffers));
         for (const item of items.slice(first, first + BATCH_JOBS * this.threads)) {

@@ -13,7 +13,7 @@ export interface WriteErrorExplanation {
  */
 export function explainWriteError(error: unknown, folder: string, elsewhere: string): WriteErrorExplanation {
   const { code, errno } = error as NodeJS.ErrnoException;
-  // Node.js 20 has no name for this error.
+  // Node.js has no name for this error.
   if (errno === -constants.errno.EDQUOT) {
     const hint = `delete files that count toward the quota of ${folder}, or ${elsewhere}`;
     return { cause: 'EDQUOT: the disk quota is used up', hint };

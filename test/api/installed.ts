@@ -36,7 +36,7 @@ export async function expectApiToWork(cwd: string): Promise<void> {
   await writeFile(join(cwd, 'program.mts'), program);
   const types = ['--types', 'node', '--typeRoots', join(modules, '@types')];
   // Like the configuration of `tsc --init`, this does not check the dependencies' own declaration files.
-  const flags = ['--strict', '--skipLibCheck', '--module', 'nodenext', '--target', 'es2022', ...types];
+  const flags = ['--strict', '--skipLibCheck', '--module', 'nodenext', '--target', 'es2025', ...types];
   const compiled = await exec(join(modules, '.bin/tsc'), [...flags, 'program.mts'], { cwd }).catch((error) => error);
   expect(compiled.stdout).toBe('');
   const { stdout, stderr } = await exec(process.execPath, ['program.mjs'], {

@@ -1,6 +1,6 @@
 /** @module-tag slow */
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
 import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';

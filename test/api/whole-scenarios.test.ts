@@ -2,7 +2,7 @@
 
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
 import { escapeHtml } from '../../runner/results/report/page.ts';

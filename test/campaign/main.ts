@@ -4,7 +4,6 @@
  * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops | --exit-codes]`.
  * Trace one seed with `npm run simulate -- --first S --seeds 1 --trace`.
  */
-import '../../src/system/polyfill.ts';
 import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
@@ -88,7 +87,7 @@ function report(message: WorkerMessage): void {
 
 if (process.send !== undefined) {
   await runHere((message) => process.send!(message));
-  process.disconnect();
+  process.disconnect!();
 } else {
   const processes = Math.min(availableParallelism(), Math.floor(seeds.count / MIN_SEEDS));
   const startMs = performance.now();

@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
 import { type BackendName, type Compute, isGpu } from '../../trainer/compute/compute.ts';

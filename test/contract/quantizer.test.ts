@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { nearest } from '../../src/compression/quantizers/quantizer.ts';
 import { quantizers } from '../../src/compression/quantizers/quantizers.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Accumulator } from '../../peer/accumulator/accumulator.ts';
 import { ResidualSelector } from '../../peer/accumulator/residual-selector.ts';

@@ -1,7 +1,7 @@
 import * as core from '@tensorflow/tfjs-core';
 // The TensorFlow.js core has no gradients in Node until this module is loaded.
 import '@tensorflow/tfjs-layers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type MetricName, metrics, type Scores } from '../../src/config/metrics.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';

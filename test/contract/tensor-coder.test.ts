@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MAX_LEVELS } from '../../src/compression/coded-tensor.ts';
 import type { TensorCoder, TensorContext } from '../../src/compression/tensor-coders/tensor-coder.ts';

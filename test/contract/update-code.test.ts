@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { CodecContext, UpdateCodec } from '../../src/codecs/update-codec.ts';
 import { updateCodecById, updateCodecs } from '../../src/codecs/update-codecs.ts';

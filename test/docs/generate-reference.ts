@@ -1,5 +1,4 @@
 // Rewrites the generated blocks of docs/reference/. Run it with `npm run docs:reference`.
-import '../../src/system/polyfill.ts';
 import { writeFile } from 'node:fs/promises';
 import { generateReference, REFERENCE_FOLDER } from './reference.ts';
 

@@ -183,7 +183,7 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
     context.expect(await lab.outcome()).toEqual(equalModels(3));
   });
 
-  describe.sequential('one after another', () => {
+  describe('one after another', { concurrent: false }, () => {
     test('reach the target behind NATs that allow no direct connection', async (context) => {
       const lab = await Lab.start('random-port', context);
       await lab.relay(0);

@@ -2,7 +2,6 @@
  * Visits addresses as a peer and as an HTTP client, and prints what each has given it. Its arguments are the addresses,
  * joined by commas, and a key file if it is not to use the default key.
  */
-import '../../src/system/polyfill.ts';
 import { toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.ts';
 import { readRunKey } from '../../runner/keys/run-key.ts';

@@ -3,7 +3,6 @@
  * `npm run fuzz -- --seed S --target T --case N`.
  */
 import { parseArgs } from 'node:util';
-import '../../src/system/polyfill.ts';
 import { collect } from './collect.ts';
 import { fuzz } from './fuzz.ts';
 import { casesOf, targets } from './targets.ts';

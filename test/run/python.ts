@@ -19,7 +19,7 @@ export function needsPython(suite: Suite): boolean {
 export function pythonInstallation(suites: readonly Suite[]): Lane {
   if (GIVEN || !suites.some(needsPython)) return [];
   const requirements = suites.includes('frameworks') ? 'frameworks' : 'pytorch';
-  const name = 'installing the Python packages (install Python 3.10 or later, or pass --skip-python)';
+  const name = 'installing the Python packages (install Python 3.14 or later, or pass --skip-python)';
   const create = { name, argv: [IS_WINDOWS ? 'python' : 'python3', '-m', 'venv', OWN_ENVIRONMENT] };
   const files = ['-r', `python/requirements/${requirements}.txt`, '-c', 'python/requirements/constraints.txt'];
   const options = ['--quiet', '--no-compile', '--disable-pip-version-check'];

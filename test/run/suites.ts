@@ -7,7 +7,7 @@ export const NEEDS = {
   datasets: 'MNIST, CIFAR-10 and Tiny Shakespeare in MURMUR_DATASETS',
   native: 'a C++ compiler; installs TensorFlow',
   webgpu: 'a Vulkan driver; installs Dawn',
-  python: 'Python 3.10 or later; installs PyTorch',
+  python: 'Python 3.14 or later; installs PyTorch',
   frameworks: 'Python; also installs JAX, MLX, Keras, Transformers and others',
   registries: 'Python, a C++ compiler, git, and access to npm and PyPI',
   root: 'root on Linux, the packages of .ci/install-packages, Python and the data sets',

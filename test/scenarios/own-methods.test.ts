@@ -1,5 +1,5 @@
 import { buffer } from 'node:stream/consumers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Accumulator } from '../../peer/accumulator/accumulator.ts';
 import { ResidualSelector } from '../../peer/accumulator/residual-selector.ts';

@@ -54,4 +54,4 @@ for (let step = 0; !isStopping; step++) {
 }
 const { complete } = await swarm.finish();
 const digest = createHash('sha256').update(matrix.dataSync()).digest('hex');
-process.send!({ complete, digest } satisfies SoakLoopResult, () => process.disconnect());
+process.send!({ complete, digest } satisfies SoakLoopResult, () => process.disconnect!());

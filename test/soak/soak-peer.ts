@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { parseEvent } from '../../runner/events/event-schema.ts';
 import type { SoakLoopInit, SoakLoopResult } from './soak-loop.ts';
 
-/** Node 24 would grow the young generation to 128 MB over minutes, which looks like a leak. */
+/** Node would grow the young generation to 128 MB over minutes, which looks like a leak. */
 const SCRIPT_FLAGS = ['--expose-gc', '--max-semi-space-size=2'];
 
 /** The resources of one process. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 
 export const peerNames = fc.stringMatching(/^[A-Za-z0-9-]{1,60}$/);

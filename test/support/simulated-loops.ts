@@ -381,7 +381,7 @@ export class SimulatedLoop {
 
   /** Fills `collected` again and again, and yields its pieces. */
   *#received(isEarly: boolean): Generator<readonly SparsePiece[]> {
-    for (let from: number | null = 0; from !== null; ) {
+    for (let from: number | null = 0; from !== null;) {
       const { pieces, next }: Collected = runAtOnce(this.sidecar.sync.collect(entriesIn(collected), from, isEarly));
       if (pieces.length > 0) yield pieces;
       from = next;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { canonicalJson, manifestDigest, manifestDigests, manifestSections } from '../../src/config/run-identity.ts';
 import { MAX_FEEDS, MAX_PARTITIONS, MAX_PEERS } from '../../src/config/swarm-config.ts';

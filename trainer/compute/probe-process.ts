@@ -1,5 +1,4 @@
 // The code that runs in the child process of `probeBackend`.
-import '../../src/system/polyfill.ts';
 import { failedTrial, type ProbeRequest, type Trial } from './backend-selection.ts';
 import { NoAdapter, openGpu, WEBGPU } from './webgpu/adapter.ts';
 

@@ -105,7 +105,7 @@ export class FinalModel {
   async #relayUntilQuiet(): Promise<void> {
     const { node, network, clock } = this.#components;
     const relayed = () => network.traffic().pacedRelayBytes ?? 0;
-    for (let before = 0; before !== relayed() && node.members.live().some(isFinishing); ) {
+    for (let before = 0; before !== relayed() && node.members.live().some(isFinishing);) {
       before = relayed();
       await sleep(clock, RELAY_QUIET_MS);
     }

@@ -30,7 +30,7 @@ export async function awaitUpdates(
   signal: AbortSignal,
 ): Promise<void> {
   const { members, exchange } = node;
-  for (let idleMs = 0; !signal.aborted && idleMs < drainTimeoutMs(planned) && !members.everyLive(hasArrived); ) {
+  for (let idleMs = 0; !signal.aborted && idleMs < drainTimeoutMs(planned) && !members.everyLive(hasArrived);) {
     const { activity } = exchange;
     await sleep(clock, POLL_MS, signal);
     idleMs = exchange.activity === activity ? idleMs + POLL_MS : 0;

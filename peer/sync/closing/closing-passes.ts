@@ -151,7 +151,7 @@ export class ClosingPasses {
     progress.every(PROGRESS_MS, () => this.#reportProgress(carriedBytes(), 1 + Math.max(totalBytes, this.#sentBytes)));
     try {
       for (const [k, partition] of partitions.entries()) {
-        for (let done = 0; done < 1; ) {
+        for (let done = 0; done < 1;) {
           await engine.uplink.awaitRoom(1, isOver, signal);
           if (isOver()) return lastRate;
           const rest = [partOf(partition, 1 - done), ...partitions.slice(k + 1)];

@@ -50,7 +50,7 @@ export function matrixViewOf({ shape, offset, size, outputAxis }: Placed<SyncedT
 /** Splits a range of a tensor into blocks. */
 export function* blocksOf({ low: offset, columns, entries }: MatrixView, range: Range): Generator<Block> {
   const maxRows = Math.min(MAX_SIDE, Math.floor(BLOCK_ENTRIES / columns));
-  for (let low = range.low; low < range.high; ) {
+  for (let low = range.low; low < range.high;) {
     const at = low - offset;
     const left = Math.min(range.high - low, entries - (at % entries));
     const width = Math.min(left, columns - (at % columns));

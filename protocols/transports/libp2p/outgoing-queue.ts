@@ -31,7 +31,7 @@ export class OutgoingQueue {
       return first.subarray(0, count);
     }
     const chunk = unfilledBytes(count);
-    for (let filled = 0; filled < count; ) filled += this.#move(chunk, filled);
+    for (let filled = 0; filled < count;) filled += this.#move(chunk, filled);
     return chunk;
   }
 

@@ -81,11 +81,11 @@ class Run:
     outer_rate: float | None = None
     batch_factor: float = 1
 
-    def neighbors(self) -> list["Run"]:
+    def neighbors(self) -> list[Run]:
         others = [replace(self, outer_rate=each) for each in OUTER_RATES.get(self.system, ())]
         return [*(replace(self, rate=factor * self.rate) for factor in (0.5, 2)), *others]
 
-    def with_batch(self, factor: float) -> "Run":
+    def with_batch(self, factor: float) -> Run:
         """Multiplies the batch size, and keeps the number of samples."""
         return replace(self, steps=round(self.steps / factor), batch_factor=factor * self.batch_factor)
 

@@ -16,7 +16,7 @@ import fnmatch
 import functools
 import os
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Generic, Literal, SupportsFloat, TypeVar
+from typing import Any, Literal, SupportsFloat, Unpack
 
 import jax
 import jax.numpy as jnp
@@ -30,17 +30,12 @@ from ._arrays.swarm import ArraySwarm
 from ._core.arguments import JoinOptions, checked
 from ._core.errors import MurmurationError
 
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
 __all__ = ["Swarm", "flax_to_pytorch", "join", "load"]
-
-Params = TypeVar("Params")
 
 _EMA = "ema:"
 
 
-def join(
+def join[Params](
     params: Params,
     *,
     optimizer: Literal["adaptive", "linear"] = "adaptive",
@@ -68,7 +63,7 @@ def join(
     return Swarm(tree, layout, options)
 
 
-def load(
+def load[Params](
     params: Params, path: str | os.PathLike[str], *, buffers: str | Sequence[str] = (), layout: Layout | None = None
 ) -> Params:
     """Returns a pytree like `params` with the values that `Swarm.save` has written. The options are those of `join`."""
@@ -87,7 +82,7 @@ def flax_to_pytorch(name: str, shape: Shape) -> str | tuple[str, Shape]:
     return module + dot + renamed.get(leaf, leaf)
 
 
-class Swarm(ArraySwarm, Generic[Params]):
+class Swarm[Params](ArraySwarm):
     """A training loop's membership in a swarm. Leaving its `with` block calls `finish`, or `leave` on an exception."""
 
     def __init__(self, tree: _Tree, layout: Layout | None, options: Mapping[str, Any]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import os
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any, Unpack
 
 import keras
 
@@ -24,9 +24,6 @@ from ._keras.optimizer_state import KerasOptimizerState
 from ._keras.pooled_validation import PooledValidation, directions_of, require_same_metric
 from ._keras.running_fit import RunningFit
 from ._keras.variables import Variables, backend_of_keras, require_single_process
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 __all__ = ["SwarmCallback", "load"]
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any, Unpack
 
 import mlx.core as mx
 from mlx import nn, optimizers
@@ -27,9 +27,6 @@ from ._arrays.mlx_optimizer import MlxOptimizerState
 from ._arrays.mlx_quantized import describe_quantized, is_quantized, shape_of
 from ._arrays.swarm import ArraySwarm
 from ._core.arguments import JoinOptions
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 __all__ = ["Swarm", "join", "load"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import itertools
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any, Unpack
 
 import mlx.core as mx
 from mlx.utils import tree_flatten
@@ -16,9 +16,6 @@ from ._core.errors import MurmurationError
 from ._core.membership import Summary
 from ._core.state_file import planning
 from .mlx import Swarm, join
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 __all__ = ["train"]
 

@@ -1,5 +1,4 @@
 /** A thread that makes the simulated runs of a comparison, one after another. */
-import '../../../src/system/polyfill.ts';
 import { BroadcastChannel, parentPort } from 'node:worker_threads';
 import { saveCodeCache } from '../../../src/system/code-cache.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';

@@ -1,4 +1,3 @@
-import '../../../src/system/polyfill.ts';
 import { parentPort } from 'node:worker_threads';
 import { answerCall, type LearnerCall, transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../../peer/learner/learner-runner.ts';

@@ -45,7 +45,7 @@ export function forEachRun(
   visit: (low: number, high: number, group: number, step: 0 | 1) => void,
 ): void {
   const length = stride === 1 ? size : stride;
-  for (let low = 0; low < count; ) {
+  for (let low = 0; low < count;) {
     const position = first + low;
     const high = Math.min(count, low + length - (position % length));
     visit(low, high, Math.floor(position / (size * stride)) * stride + (position % stride), stride === 1 ? 0 : 1);

@@ -34,7 +34,7 @@ export class ByteStream {
   /** Reads the next `length` bytes into a new buffer. */
   async take(length: number): Promise<Uint8Array> {
     let bytes = new Uint8Array(Math.min(length, FIRST_CAPACITY));
-    for (let end = 0; end < length; ) {
+    for (let end = 0; end < length;) {
       if (!(await this.#fill())) throw invalidContainer('length', `is truncated after ${this.#taken + end} bytes`);
       const piece = this.#held.subarray(0, length - end);
       if (end + piece.length > bytes.length) {

@@ -17,7 +17,7 @@ export const framing: FuzzTarget = {
     const stream = random.below(3) === 0 ? sent : mutatedBytes(random, sent, [sent]);
     const decoder = new MessageDecoder(BOUND);
     let received = 0;
-    for (let at = 0; at < stream.length; ) {
+    for (let at = 0; at < stream.length;) {
       const end = Math.min(stream.length, at + cut(random));
       decoder.push(stream.subarray(at, end));
       at = end;

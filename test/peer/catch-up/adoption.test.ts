@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { droppedUpdates, mayAdopt, planAdoption } from '../../../peer/catch-up/adoption.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { maxCheckpointBytes } from '../../../peer/checkpoint/checkpoint.ts';
 import { seededRandom } from '../../../src/support/random.ts';

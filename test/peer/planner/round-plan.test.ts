@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { PlanningConditions } from '../../../peer/planner/round-plan.ts';
 import { planStream } from '../../../peer/planner/stream-plan.ts';

@@ -1,5 +1,5 @@
 import { brotliCompressSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { packTuple } from '../../../protocols/flat-tuple.ts';
 import { MAX_HEAD_BYTES, MAX_SNAPSHOT_ORIGINS, maxSnapshotBytes } from '../../../protocols/snapshot/constants.ts';

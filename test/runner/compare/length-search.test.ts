@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Attempt, candidateLengths, nextLength } from '../../../runner/compare/length-search.ts';
 
@@ -15,7 +15,7 @@ test('the search finds the shortest sufficient length from any start, and never 
   fc.assert(
     fc.property(length, length, fc.integer({ min: 1, max: 3 }), (needed, start, stride) => {
       const attempts: Attempt[] = [];
-      for (let next: number | null; (next = nextLength(candidates, attempts, { length: start, stride })) !== null; )
+      for (let next: number | null; (next = nextLength(candidates, attempts, { length: start, stride })) !== null;)
         attempts.push({ length: next, meetsTarget: next >= needed });
       const tried = attempts.map((attempt) => attempt.length);
       const shortest = candidates.find((each) => each >= needed)!;

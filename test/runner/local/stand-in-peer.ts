@@ -166,5 +166,5 @@ if (refuses) {
   emit('finished', (shard) => ({ report: reportOf(shard) }));
   process.exitCode = reaches ? 0 : 3;
   process.removeAllListeners('disconnect');
-  process.disconnect();
+  process.disconnect!();
 }

@@ -1,6 +1,3 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { availableParallelism, tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { BroadcastChannel } from 'node:worker_threads';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ReplayedSidecar } from '../../../benchmarks/sidecar-replay.ts';
@@ -9,7 +6,6 @@ import { addJob } from '../../../peer/accumulator/update-adder.ts';
 import { poolThreadsFor, startSidecarPool } from '../../../runner/sidecar/sidecar-pool.ts';
 import { inlinePool } from '../../../src/kernels/job-pool.ts';
 import { startThreadPool } from '../../../src/system/thread-pool.ts';
-import { usableCores } from '../../../src/system/usable-cores.ts';
 
 const WORKER = new URL('../../../dist/runner/sidecar/pool-worker.js', import.meta.url);
 
@@ -81,19 +77,6 @@ test('the pool follows the cores and the size of the model', () => {
   expect([2, 3, 4, 7, 64].map((cores) => poolThreadsFor(1e9, cores))).toEqual([0, 0, 2, 5, 8]);
   expect([1e7, 26e6].map((parameters) => poolThreadsFor(parameters, 64))).toEqual([0, 3]);
   expect(() => startSidecarPool(1e9, { MURMUR_THREADS: 'all' })).toThrow(/MURMUR_THREADS/);
-});
-
-test.each([
-  [{ 'cpu.max': '50000 100000' }, 1],
-  [{ 'cpu.max': 'max 100000' }, availableParallelism()],
-  [{ 'cpu/cpu.cfs_quota_us': '100000', 'cpu/cpu.cfs_period_us': '100000' }, 1],
-  [{ 'cpu/cpu.cfs_quota_us': '-1', 'cpu/cpu.cfs_period_us': '100000' }, availableParallelism()],
-])('the usable cores follow the quota %j', (files, cores) => {
-  const folder = mkdtempSync(join(tmpdir(), 'cgroup-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  mkdirSync(join(folder, 'cpu'));
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), `${text}\n`);
-  expect(usableCores(folder)).toBe(cores);
 });
 
 test('each job of overlapping batches runs once, and a failed one does not affect the others', async () => {

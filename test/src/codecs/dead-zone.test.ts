@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BitWriter } from '../../../src/entropy-coding/bits.ts';
 import { AdaptiveRice, writeRice } from '../../../src/entropy-coding/rice.ts';

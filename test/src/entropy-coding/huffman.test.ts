@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BitReader, BitWriter } from '../../../src/entropy-coding/bits.ts';
 import { codeLengths, HuffmanReader, HuffmanWriter, MAX_CODE_LENGTH } from '../../../src/entropy-coding/huffman.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PROBABILITY_SCALE, RangeDecoder, RangeEncoder } from '../../../src/entropy-coding/range-coder.ts';
 import { isFailure } from '../../../src/support/errors.ts';

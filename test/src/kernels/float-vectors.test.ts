@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, test } from 'vitest';
 import * as vectors from '../../../src/kernels/float-vectors.ts';
 import { seededRandom } from '../../../src/support/random.ts';

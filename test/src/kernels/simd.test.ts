@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { addScaled, roundTo } from '../../../src/kernels/elementwise.ts';
 import { empty, int16Matmul, matmul, matrixOf, transpose } from '../../../src/kernels/matrices.ts';

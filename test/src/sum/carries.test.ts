@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CARRY } from '../../../src/sum/carries.ts';
 import { MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { addFingerprints, LinearHash, sameFingerprint } from '../../../src/sum/fingerprint.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MAX_TOTAL, sequencesByPeer, VersionVector } from '../../../src/sum/version-vector.ts';
 

@@ -1,5 +1,5 @@
 /** @module-tag native */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import '../../../trainer/learner/trainer.ts';
 import { compiledLoops, nativeLoop, portableLoops } from '../../../trainer/compute/native-loop.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type MetricName, reaches } from '../../../src/config/metrics.ts';
 import type { Minibatch } from '../../../trainer/data/dataset.ts';

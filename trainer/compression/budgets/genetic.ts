@@ -20,7 +20,7 @@ export const geneticSearch: BudgetSearch = {
     // Fitness is the size in bytes, with a penalty for exceeding the allowed loss. Lower is better.
     const population = new Population<number>(lengths, random, (one, other) => one < other);
     population.add(best, bytesOf(problem, best));
-    for (let trial = 0, skipped = 0; trial < trials && skipped < MAX_SKIPPED; ) {
+    for (let trial = 0, skipped = 0; trial < trials && skipped < MAX_SKIPPED;) {
       const places = population.child();
       const bytes = bytesOf(problem, places);
       // Skip candidates that were already evaluated or are no smaller than the best.

@@ -42,7 +42,7 @@ export class NoGpu extends MurmurError {
 }
 
 function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {
-  // The tfjs-node packages call these functions, which Node 22 deprecates. Node 24 removes the second.
+  // The tfjs-node packages call these functions, which Node has deprecated or removed.
   Object.assign(util, {
     isArray: Array.isArray,
     isNullOrUndefined: (value: unknown) => value === null || value === undefined,

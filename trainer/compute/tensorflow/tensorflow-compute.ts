@@ -331,7 +331,7 @@ class TensorFlowCompute implements Compute {
   ): Promise<void> {
     const variables = await onBackend(this.backend, () => variablesOf(this.#spec, parameters));
     try {
-      for (let from = 0; from < count; ) {
+      for (let from = 0; from < count;) {
         const to = Math.min(from + this.#chunkSize, count);
         let read = null as (() => Promise<void>) | null;
         await onBackend(this.backend, () => {

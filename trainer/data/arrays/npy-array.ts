@@ -158,7 +158,7 @@ export class NpyElements {
 
   /** Stores `count` elements in row-major order, and skips those of samples that are not loaded. */
   #takeRows(bytes: Uint8Array, view: DataView, count: number): void {
-    for (let at = 0; at < count; ) {
+    for (let at = 0; at < count;) {
       const within = (this.#taken + at) % this.#size;
       const length = this.#places === null ? count : Math.min(this.#size - within, count - at);
       const place = this.#placeOf(Math.floor((this.#taken + at) / this.#size));

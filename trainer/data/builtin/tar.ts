@@ -17,7 +17,7 @@ const PLAIN = new Set([0x30, 0]);
  */
 export function readTar(file: string, archive: Uint8Array): Map<string, Uint8Array> {
   const members = new Map<string, Uint8Array>();
-  for (let at = 0; at < archive.length; ) {
+  for (let at = 0; at < archive.length;) {
     const header = archive.subarray(at, at + BLOCK_BYTES);
     if (header.length < BLOCK_BYTES) {
       throw corrupt(file, `the header has ${header.length} bytes instead of ${BLOCK_BYTES}`);

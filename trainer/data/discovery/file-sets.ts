@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { groupBy } from '../group-by.ts';
 import type { Folder, FoundFile } from './folder-tree.ts';
 
 /** The data set and part that a file name denotes. */
@@ -59,7 +58,7 @@ export function fileSets(
   const used = new Set<Candidate>();
   for (const [folder, below] of deepestFirst(candidates)) {
     const unused = below.filter((candidate) => !used.has(candidate));
-    for (const [set, parts] of groupBy(unused, (candidate) => candidate.set)) {
+    for (const [set, parts] of Map.groupBy(unused, (candidate) => candidate.set)) {
       const own = parts.filter((candidate) => candidate.folder === folder);
       const found = [own, parts].map((parts): FileSet => ({ folder: folder.path, set, ...joined(parts) }));
       const complete = found.find(({ files }) => needed.every((part) => files.has(part)));
@@ -76,7 +75,7 @@ export function fileSets(
 /** Picks the path of each part. A part that exists in two folders is ambiguous, so it is omitted. */
 function joined(candidates: readonly Candidate[]): Pick<FileSet, 'files' | 'shards'> {
   const shards = new Map<string, readonly string[]>();
-  for (const [part, spellings] of groupBy(candidates, (candidate) => candidate.part)) {
+  for (const [part, spellings] of Map.groupBy(candidates, (candidate) => candidate.part)) {
     // Prefer a single file to numbered shards of the same name.
     const [first, ...others] = spellings.sort(
       (a, b) => Number('shards' in a) - Number('shards' in b) || a.rank - b.rank,

@@ -1,5 +1,4 @@
 import type { DataLoss } from '../data-loss.ts';
-import { groupBy } from '../group-by.ts';
 
 /** Why images are left out, and what to do about it. */
 export type Cause = Pick<DataLoss, 'reason' | 'hint'>;
@@ -15,7 +14,7 @@ export interface LostImage {
 
 /** Groups lost images by their cause. */
 export function imageLosses(lost: readonly LostImage[], total: number): DataLoss[] {
-  return [...groupBy(lost, ({ cause }) => cause)].map(([cause, images]) => ({
+  return [...Map.groupBy(lost, ({ cause }) => cause)].map(([cause, images]) => ({
     ...cause,
     count: images.length,
     total,

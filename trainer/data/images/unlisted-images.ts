@@ -3,7 +3,6 @@ import type { Disk } from '../../../src/system/disk.ts';
 import { LINKED } from '../discovery/linked-files.ts';
 import { namesOtherSplit } from '../discovery/other-splits.ts';
 import { isSystemName } from '../discovery/system-files.ts';
-import { groupBy } from '../group-by.ts';
 import { isImageName, isSupportedImageName, SUPPORTED_FORMATS } from './image-formats.ts';
 import { type ImageFile, MAX_FILES } from './image-order.ts';
 import type { Cause, LostImage } from './lost-images.ts';
@@ -60,7 +59,7 @@ export async function unlistedImages(disk: Disk, root: string, listed: ListedIma
 }
 
 function stemsByFolder(files: ListedImages['files']): Map<string, Set<string>> {
-  const byPath = groupBy(files, ({ folder }) => folder);
+  const byPath = Map.groupBy(files, ({ folder }) => folder);
   const stems = new Map<string, Set<string>>();
   for (const [folder, own] of byPath) {
     const known = stems.get(keyOf(folder)) ?? new Set();

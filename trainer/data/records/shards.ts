@@ -3,7 +3,6 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import { formatCount, formatList } from '../../../src/support/format.ts';
 import type { SetFile } from '../discovery/file-sets.ts';
 import type { Folder, FoundFile } from '../discovery/folder-tree.ts';
-import { groupBy } from '../group-by.ts';
 import { SPLITS, tableName } from '../tables/table-files.ts';
 
 /** Matches "train-00000-of-00002", with the hash that older Hugging Face uploads append. */
@@ -56,7 +55,7 @@ export function requireAllShards(field: string, shards: readonly string[]): void
     const [, prefix, digits, total] = COUNTED.exec(stem) ?? /^(.*?)(\d+)$/s.exec(stem) ?? [];
     return digits === undefined ? [] : [{ path, series: join(dirname(path), `${prefix} ${total}`), digits, total }];
   });
-  for (const series of groupBy(numbered, ({ series }) => series).values()) {
+  for (const series of Map.groupBy(numbered, ({ series }) => series).values()) {
     const [{ path, digits, total }] = series as [(typeof series)[number]];
     const numbers = new Set(series.map(({ digits }) => Number(digits)));
     const last = Math.max(...numbers);

@@ -71,7 +71,7 @@ export class Minibatches {
   /** Skips the given number of samples, as if they had been drawn. */
   advance(samples: number): void {
     this.#drawn += samples;
-    for (let left = samples; left > 0; ) {
+    for (let left = samples; left > 0;) {
       this.#startEpochIfNeeded();
       const step = Math.min(left, this.#order.length - this.#position);
       this.#position += step;

@@ -25,7 +25,6 @@ interface NormalizerConfig {
 
 /** The parts of a `tokenizer.json` that are read here. */
 export interface TokenizerConfig {
-  readonly added_tokens: readonly { readonly content: string; readonly single_word?: boolean }[];
   readonly normalizer: NormalizerConfig | null;
   readonly pre_tokenizer: PreTokenizerConfig | null;
   readonly model: {
@@ -63,29 +62,22 @@ interface Model {
   readonly bpe_ranks?: ReadonlyMap<string, number>;
   readonly fuse_unk: boolean;
   unk_token_id: number | undefined;
+  continuing_subword_suffix: string | null;
   _call(words: string[]): string[];
   encode(words: string[]): string[];
   bpe(word: string): string[];
   add_node(queue: { push(node: MergeNode): void }, node: MergeNode): void;
 }
 
-interface Splitter {
-  split(text: string): string[];
-}
-
 interface Internals {
   readonly normalizer: Normalizer;
   readonly pre_tokenizer: PreTokenizer;
   readonly model: Model;
-  readonly splitter_unnormalized: Splitter;
-  readonly splitter_normalized: Splitter;
 }
 
 /** The equivalent of Rust's `\w`, which matches Unicode letters. JavaScript's `\w` matches only ASCII. */
 const WORD = String.raw`\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\p{Join_Control}`;
 const WORDS = new RegExp(String.raw`[${WORD}]+|[^${WORD}\p{White_Space}]+`, 'gu');
-const STARTS_WITH_WORD = new RegExp(`^[${WORD}]`, 'u');
-const ENDS_WITH_WORD = new RegExp(`[${WORD}]$`, 'u');
 /** The CJK ideographs beyond U+FFFF, as BERT lists them. */
 const RARE_IDEOGRAPHS = /[\u{20000}-\u{2A6DF}\u{2A700}-\u{2B81F}\u{2B920}-\u{2CEAF}\u{2F800}-\u{2FA1F}]/gu;
 const PUNCTUATION = /[\p{P}!-/:-@[-`{-~]/gu;
@@ -96,9 +88,6 @@ export function correctTokenizer(tokenizer: Tokenizer, config: TokenizerConfig):
   if (config.normalizer !== null) correctNormalizer(internals.normalizer, config.normalizer);
   if (config.pre_tokenizer !== null) correctPreTokenizer(internals.pre_tokenizer, config.pre_tokenizer);
   correctModel(internals.model, config.model);
-  if (!config.added_tokens.some((token) => token.single_word)) return;
-  matchWholeWords(internals.splitter_unnormalized, config.added_tokens);
-  matchWholeWords(internals.splitter_normalized, config.added_tokens);
 }
 
 function correctNormalizer(target: Normalizer, config: NormalizerConfig): void {
@@ -215,34 +204,16 @@ function fallBackToBytes(model: Model): void {
 /** Adds support for BPE models with a prefix such as `##`, which marks every piece of a word except the first. */
 function markContinuations(model: Model, ranks: ReadonlyMap<string, number>, prefix: string): void {
   const merge = model.bpe.bind(model);
-  model.bpe = (word) => merge(word).map((piece, index) => (index === 0 ? piece : prefix + piece));
+  // Without a suffix, the library would look up each character without its prefix. The suffix is removed again.
+  model.continuing_subword_suffix = ' ';
+  model.bpe = (word) =>
+    merge(word).map(
+      (piece, index, { length }) => (index > 0 ? prefix : '') + (index < length - 1 ? piece.slice(0, -1) : piece),
+    );
   model.add_node = (queue, node) => {
     const rank = ranks.get(JSON.stringify([node.prev ? prefix + node.token : node.token, prefix + node.next.token]));
     if (rank === undefined) return;
     node.score = rank + node.bias;
     queue.push(node);
-  };
-}
-
-/** Implements `single_word`: such an added token is treated as ordinary text if it is part of a longer word. */
-function matchWholeWords(splitter: Splitter, addedTokens: TokenizerConfig['added_tokens']): void {
-  const isSingleWord = new Map(addedTokens.map((token) => [token.content, token.single_word]));
-  const splitAll = splitter.split.bind(splitter);
-  splitter.split = (text) => {
-    const sections = splitAll(text);
-    const isToken = (section: string, index: number) =>
-      isSingleWord.get(section)
-        ? !ENDS_WITH_WORD.test(sections[index - 1]?.slice(-2) ?? '') &&
-          !STARTS_WITH_WORD.test(sections[index + 1] ?? '')
-        : isSingleWord.has(section);
-    const joined: string[] = [];
-    let wasText = false;
-    for (const [index, section] of sections.entries()) {
-      const isText = !isToken(section, index);
-      if (isText && wasText) joined[joined.length - 1] += section;
-      else joined.push(section);
-      wasText = isText;
-    }
-    return joined;
   };
 }

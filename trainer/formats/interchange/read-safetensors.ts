@@ -1,6 +1,5 @@
 import * as z from 'zod';
 import type { TensorSlot } from '../../../src/config/variable-layout.ts';
-import { halfValue } from '../../../src/entropy-coding/half.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_PARAMETERS, type ModelSpec, modelSpecOf } from '../../models/model-spec.ts';
@@ -26,7 +25,7 @@ const headerSchema = z.object({ __metadata__: z.record(z.string(), z.string()).d
 const dtypes: ReadonlyMap<string, readonly [bytes: number, read: (view: DataView, at: number) => number]> = new Map([
   ['F64', [8, (view: DataView, at: number) => view.getFloat64(at, true)]],
   ['F32', [4, (view: DataView, at: number) => view.getFloat32(at, true)]],
-  ['F16', [2, (view: DataView, at: number) => halfValue(view.getUint16(at, true))]],
+  ['F16', [2, (view: DataView, at: number) => view.getFloat16(at, true)]],
   ['BF16', [2, (view: DataView, at: number) => bfloatValue(view.getUint16(at, true))]],
 ]);
 

@@ -3,7 +3,7 @@ import type { CodedTensor } from '../../../src/compression/coded-tensor.ts';
 import type { TensorCoder } from '../../../src/compression/tensor-coders/tensor-coder.ts';
 import { codersNamed, shortestCode } from '../../../src/compression/tensor-coders/tensor-coders.ts';
 import type { TensorSlot } from '../../../src/config/variable-layout.ts';
-import { halfBits, toHalf } from '../../../src/entropy-coding/half.ts';
+import { toHalf } from '../../../src/entropy-coding/half.ts';
 import {
   CHECKSUM_BYTES,
   FIXED16_ID,
@@ -76,7 +76,7 @@ function codedPieces(
     if (toHalf(value) !== value || value <= codebook[level - 1]!) {
       throw new RangeError('a codebook must contain ascending float16 values');
     }
-    view.setUint16(2 + 2 * level, halfBits(value), true);
+    view.setFloat16(2 + 2 * level, value, true);
   });
   return [head, Uint8Array.from(leb128(payload.length)), payload];
 }

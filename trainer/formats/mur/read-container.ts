@@ -1,6 +1,5 @@
 import { tensorCoder } from '../../../src/compression/tensor-coders/tensor-coders.ts';
 import type { TensorSlot } from '../../../src/config/variable-layout.ts';
-import { halfValue, MAX_HALF } from '../../../src/entropy-coding/half.ts';
 import { ByteStream } from '../../../src/formats/mur/byte-stream.ts';
 import {
   CHECKSUM_BYTES,
@@ -126,8 +125,8 @@ function codebookOf(bytes: Uint8Array): Float32Array {
   const view = new DataView(bytes.buffer);
   const codebook = new Float32Array(bytes.length / 2);
   for (let level = 0; level < codebook.length; level++) {
-    const value = halfValue(view.getUint16(2 * level, true));
-    if (Math.abs(value) > MAX_HALF) throw invalidContainer('codebook', 'has NaN or infinity in its codebook');
+    const value = view.getFloat16(2 * level, true);
+    if (!Number.isFinite(value)) throw invalidContainer('codebook', 'has NaN or infinity in its codebook');
     if (level > 0 && value <= codebook[level - 1]!) {
       throw invalidContainer('codebook', 'has a codebook that is not in ascending order');
     }

@@ -1,16 +1,10 @@
+import { constants, getPriority, setPriority } from 'node:os';
+import { parentPort } from 'node:worker_threads';
 import type { LearnerInfo } from '../../../peer/accumulator/accumulator-client.ts';
 import { answerCall, type LearnerCall, transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import { LearnerRunner, type LearnerTraits } from '../../../peer/learner/learner-runner.ts';
-import type { Warning } from '../../../src/support/warnings.ts';
-import { requireDeviceMemory } from '../../machine/memory-needs.ts';
-import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';
-import { modelSpecOf } from '../../models/model-spec.ts';
-import { runDataOf } from '../run-data.ts';
-import { type TrainerResources, trainerSetupOf } from '../trainer.ts';
-import '../../../src/system/polyfill.ts';
-import { constants, getPriority, setPriority } from 'node:os';
-import { parentPort } from 'node:worker_threads';
 import { seededRandom } from '../../../src/support/random.ts';
+import type { Warning } from '../../../src/support/warnings.ts';
 import { saveCodeCache } from '../../../src/system/code-cache.ts';
 import { nodeDisk } from '../../../src/system/disk.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
@@ -22,9 +16,14 @@ import { modelAtFault, requireMatchingShapes } from '../../data/check-sample-sha
 import { loadDataset } from '../../data/load.ts';
 import { evaluationSamples } from '../../data/sampling/evaluation-samples.ts';
 import { taskForData } from '../../data/task-for-data.ts';
+import { requireDeviceMemory } from '../../machine/memory-needs.ts';
+import { unusedGpuWarnings } from '../../machine/nvidia-gpus.ts';
 import { probeBackend } from '../../machine/tensorflow-home.ts';
 import type { Manifest } from '../../manifest.ts';
+import { modelSpecOf } from '../../models/model-spec.ts';
+import { runDataOf } from '../run-data.ts';
 import { openStart, startParameters, startValues } from '../start-values.ts';
+import { type TrainerResources, trainerSetupOf } from '../trainer.ts';
 
 /** Settings shared by all learners of a worker thread. */
 export interface LearnerThreadInit {

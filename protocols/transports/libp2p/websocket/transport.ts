@@ -16,7 +16,7 @@ import { WebSocketListener } from './listener.ts';
 
 /**
  * Carries connections over WebSockets, for networks that only let HTTPS out. `@libp2p/websockets` has the same wire
- * format, but it cannot dial through a proxy or on Node 20, and it has no backpressure on reads.
+ * format, but it cannot dial through a proxy, and it has no backpressure on reads.
  */
 export class WebSocketTransport implements Transport {
   readonly [transportSymbol] = true;

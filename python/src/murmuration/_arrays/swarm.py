@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from .._core.arguments import options_of, require_known
 from .._core.loss_probe import LossProbe
@@ -19,8 +19,6 @@ from .layout import Layout
 from .split import split
 from .weights import ArrayWeights
 
-T = TypeVar("T")
-
 
 class SingleProcess:
     """Implements `Site`."""
@@ -28,7 +26,7 @@ class SingleProcess:
     is_distributed = False
     is_leader = True
 
-    def lead(self, action: Callable[[], T]) -> T:
+    def lead[T](self, action: Callable[[], T]) -> T:
         return action()
 
     def keep_waiting(self) -> None:

@@ -10,7 +10,7 @@ import threading
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import TracebackType
-from typing import Any, SupportsFloat, TypedDict, TypeVar
+from typing import Any, Self, SupportsFloat, TypedDict
 
 from . import exit_status, live_swarms
 from .arguments import checked, score_batches
@@ -27,8 +27,6 @@ from .schedule import Schedule
 from .state_file import StateFile
 from .syncs import Syncs
 from .weights import Site, Weights
-
-Self = TypeVar("Self", bound="Membership")
 
 # A loop that checks `done` only once per epoch is still reminded, but one that checks it every few steps is not.
 STEPS_AFTER_DONE = 100
@@ -187,7 +185,7 @@ class Membership:
         self._departure.is_acknowledged = True
         self._raise_if_unsaved()
 
-    def __enter__(self: Self) -> Self:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(
@@ -327,7 +325,7 @@ class Membership:
         try:
             if self._begin_evaluation(timeout) and weight > 0:
                 own = checked_scores(function())
-        except (SystemExit, KeyboardInterrupt):
+        except SystemExit, KeyboardInterrupt:
             self._evaluation.interrupt()
             raise
         finally:

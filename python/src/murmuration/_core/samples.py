@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 # About a thousand values show how a model has moved, and cost little next to a sync.
 SAMPLED_TENSORS = 8
@@ -22,7 +19,7 @@ PROBE_VALUES = 8
 _GOLDEN_RATIO = (5**0.5 - 1) / 2
 
 
-def spread(items: Sequence[T], count: int = SAMPLED_TENSORS) -> Sequence[T]:
+def spread[T](items: Sequence[T], count: int = SAMPLED_TENSORS) -> Sequence[T]:
     """Returns a few of the tensors, from the first to the last."""
     return items[:: -(-len(items) // count) or 1]
 

@@ -127,7 +127,7 @@ def sample_count(data: Any) -> int:
         return 0
     try:
         return len(data)
-    except (TypeError, NotImplementedError):
+    except TypeError, NotImplementedError:
         return 0
 
 

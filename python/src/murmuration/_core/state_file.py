@@ -8,11 +8,9 @@ import os
 import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, BinaryIO, TypeVar
+from typing import Any, BinaryIO
 
 from .errors import MurmurationError
-
-T = TypeVar("T")
 
 # As for the peer's checkpoints. The loop waits while the file is written, so that may take only 1/20 of the time.
 INTERVAL_SECONDS = 15
@@ -51,7 +49,7 @@ class StateFile:
         self._steps = 0
         self._next_seconds = 0.0
 
-    def load(self, read: Callable[[Path], T]) -> T | None:
+    def load[T](self, read: Callable[[Path], T]) -> T | None:
         """Returns None if there is no file that belongs to the peer's checkpoint."""
         try:
             if not self._is_restored:

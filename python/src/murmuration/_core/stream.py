@@ -7,7 +7,7 @@ import concurrent.futures
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypedDict, TypeVar
+from typing import Any, TypedDict
 
 from .control_variates import BytesRegion
 from .errors import MurmurationError
@@ -16,7 +16,6 @@ from .transfer import Collected, Transfer
 from .weights import Change, GradientRows, Partition, Prefetch, Stage
 from .worker import InlineWorker, Worker
 
-T = TypeVar("T")
 Response = dict[str, Any]
 StagedChange = tuple[int, Change]
 
@@ -243,7 +242,7 @@ class Stream:
         self._stages[job.stage].wait()
         return job.stage, *self._result(job.outcome)
 
-    def _result(self, outcome: concurrent.futures.Future[T]) -> T:
+    def _result[T](self, outcome: concurrent.futures.Future[T]) -> T:
         while concurrent.futures.wait([outcome], HEARTBEAT_SECONDS).not_done:
             self._sidecar.heartbeat()
         return outcome.result()

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from .loss_probe import LossProbe
 from .peer import BestModel, Peer
 from .stream import Turn
 from .weights import Site, Weights
-
-T = TypeVar("T")
 
 
 class Syncs:
@@ -197,7 +195,7 @@ class Syncs:
             self.peer.announce(*self._announcement)
             self._announcement = None
 
-    def lead(self, action: Callable[[Peer], T]) -> T:
+    def lead[T](self, action: Callable[[Peer], T]) -> T:
         """Runs an action on the site's peer, and returns its result on every rank."""
 
         def on_leader() -> T:

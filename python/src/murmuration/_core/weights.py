@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from typing import Any, Protocol, TypedDict, TypeVar
+from typing import Any, Protocol, TypedDict
 
 from .control_variates import Variates
 from .shared_memory import SharedBuffer
-
-T = TypeVar("T")
 
 Partition = Mapping[str, int]
 """The range from `low` to `high` of the concatenated trainable tensors."""
@@ -90,7 +88,7 @@ class Site(Protocol):
     is_distributed: bool
     is_leader: bool
 
-    def lead(self, action: Callable[[], T]) -> T:
+    def lead[T](self, action: Callable[[], T]) -> T:
         """Runs an action on the leader, and gives every rank its result, which must not be None, or its error."""
 
     def keep_waiting(self) -> None:

@@ -6,9 +6,7 @@ import queue
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class Worker:
@@ -19,7 +17,7 @@ class Worker:
         self._thread = threading.Thread(target=self._run, name="murmuration-sync", daemon=True)
         self._thread.start()
 
-    def submit(self, task: Callable[[], T]) -> Future[T]:
+    def submit[T](self, task: Callable[[], T]) -> Future[T]:
         future: Future[T] = Future()
         self._tasks.put((future, task))
         return future
@@ -40,7 +38,7 @@ class Worker:
 class InlineWorker:
     """Runs each task at once, so that a simulated loop does not depend on the timing of threads."""
 
-    def submit(self, task: Callable[[], T]) -> Future[T]:
+    def submit[T](self, task: Callable[[], T]) -> Future[T]:
         future: Future[T] = Future()
         try:
             future.set_result(task())

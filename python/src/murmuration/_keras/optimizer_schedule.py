@@ -54,8 +54,7 @@ class _ShiftedRate:
         if keras.backend.backend() == "jax":
             import jax
 
-            # Python 3.10 gets no JAX after 0.6, in which a reference has no public name yet.
-            self._tensor = (getattr(jax, "new_ref", None) or jax._src.core.mutable_array)(self._zero + 0)
+            self._tensor = jax.new_ref(self._zero + 0)
         else:
             self._tensor = self._zero.clone()
 

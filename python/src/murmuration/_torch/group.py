@@ -9,15 +9,13 @@ import socket
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import torch.distributed as dist
 from torch import Tensor
 
 from .._core.errors import MurmurationError
 from .model_tensor import ModelTensor
-
-T = TypeVar("T")
 
 
 class _Call(NamedTuple):
@@ -60,7 +58,7 @@ class Group:
         """A site of GPUs may keep its weights on the host."""
         return self._host_group if values.is_cpu else self.process_group
 
-    def lead(self, action: Callable[[], T]) -> T:
+    def lead[T](self, action: Callable[[], T]) -> T:
         """Runs `action` on rank 0, and gives every rank its result, which must not be None, or its error."""
         if not self.is_distributed:
             return action()
@@ -87,7 +85,7 @@ class Group:
         if self.is_distributed:
             dist.broadcast_object_list([None], src=self._ranks[0], group=self._host_group)
 
-    def announced(self, function: Callable[..., T]) -> Callable[..., T]:
+    def announced[T](self, function: Callable[..., T]) -> Callable[..., T]:
         """Wraps a collective, so that rank 0 can call it within `lead`. The others get its positional arguments."""
         index = len(self._announced)
         self._announced.append(function)
@@ -99,7 +97,7 @@ class Group:
 
         return call
 
-    def all_gather(self, value: T) -> list[T]:
+    def all_gather[T](self, value: T) -> list[T]:
         values = [value] * self.size
         if self.is_distributed:
             dist.all_gather_object(values, value, group=self._host_group)

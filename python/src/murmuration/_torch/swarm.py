@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 from torch import nn
 from torch.optim import Optimizer
@@ -34,8 +34,6 @@ from .tracked_model import TrackedModel
 from .uncounted_steps import watch_for_uncounted_steps
 from .weight_copies import following, is_schedule_free
 from .weights import TorchWeights
-
-T = TypeVar("T")
 
 
 class Swarm(Membership):
@@ -99,7 +97,7 @@ class Swarm(Membership):
             watch_for_uncounted_steps(self._model, lambda: self.steps, self._ended)
 
     @overload
-    def split(self, data: DataLoader[T], *, seed: int = 0) -> DataLoader[T]: ...
+    def split[T](self, data: DataLoader[T], *, seed: int = 0) -> DataLoader[T]: ...
     @overload
     def split(self, data: Any, *more: Any, seed: int = 0) -> Any: ...
     def split(self, data: Any, *more: Any, seed: int = 0) -> Any:

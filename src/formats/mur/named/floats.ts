@@ -1,4 +1,4 @@
-import { halfBits, halfValue } from '../../../entropy-coding/half.ts';
+import { toHalf } from '../../../entropy-coding/half.ts';
 import type { Dtype } from './header.ts';
 
 /** The types that may be stored compressed. */
@@ -21,19 +21,19 @@ export function asBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Ui
 export function toFloats(bytes: Uint8Array, dtype: FloatType): Float32Array {
   const words = wordsOf(bytes, dtype);
   if (dtype === 'F32') return new Float32Array(words.buffer, words.byteOffset, words.length);
+  if (dtype === 'F16') return new Float32Array(new Float16Array(words.buffer, words.byteOffset, words.length));
   const values = new Float32Array(words.length);
   const bits = new Uint32Array(values.buffer);
-  if (dtype === 'BF16') for (let i = 0; i < words.length; i++) bits[i] = words[i]! << 16;
-  else for (let i = 0; i < words.length; i++) values[i] = halfValue(words[i]!);
+  for (let i = 0; i < words.length; i++) bits[i] = words[i]! << 16;
   return values;
 }
 
 /** Rounds to the nearest value of the type, and ties to even, as PyTorch does. */
 export function fromFloats(values: Float32Array, dtype: FloatType): Uint8Array {
   if (dtype === 'F32') return asBytes(values);
+  if (dtype === 'F16') return asBytes(new Float16Array(values.map(toHalf)));
   const words = new Uint16Array(values.length);
   const bits = new Uint32Array(values.buffer, values.byteOffset, values.length);
-  if (dtype === 'F16') for (let i = 0; i < words.length; i++) words[i] = halfBits(values[i]!);
-  else for (let i = 0; i < words.length; i++) words[i] = (bits[i]! + 0x7fff + ((bits[i]! >>> 16) & 1)) >>> 16;
+  for (let i = 0; i < words.length; i++) words[i] = (bits[i]! + 0x7fff + ((bits[i]! >>> 16) & 1)) >>> 16;
   return asBytes(words);
 }

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { lengthPrefix, MessageDecoder } from '../../../../protocols/transports/libp2p/framing.ts';
 import { isFailure } from '../../../../src/support/errors.ts';
@@ -30,14 +30,14 @@ describe('framing', () => {
     fc.assert(
       fc.property(
         fc.array(lengths, { maxLength: 8 }),
-        fc.infiniteStream(fc.integer({ min: 1, max: 9000 })),
+        fc.iterator(fc.integer({ min: 1, max: 9000 }), { minLength: Number.POSITIVE_INFINITY }),
         (sizes, cuts) => {
           const sent = sizes.map((size, index) => new Uint8Array(size).map((_, at) => at * 7 + index));
           const bytes = Uint8Array.from(Buffer.concat(sent.map(encodeMessage)));
           const decoder = new MessageDecoder(BOUND);
           const received: Uint8Array[] = [];
-          for (let at = 0; at < bytes.byteLength; ) {
-            const end = at + cuts.next().value;
+          for (let at = 0; at < bytes.byteLength;) {
+            const end = at + cuts.next().value!;
             decoder.push(bytes.subarray(at, end));
             received.push(...readAll(decoder));
             at = end;

@@ -1,5 +1,4 @@
 import { createInterface } from 'node:readline';
-import '../../../../src/system/polyfill.ts';
 import { createLibp2pNetwork } from '../../../../protocols/transports/libp2p/network.ts';
 import { sharedKey } from '../../../support/test-key.ts';
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MessageDecoder } from '../../../../protocols/transports/libp2p/framing.ts';
 import { OutgoingQueue } from '../../../../protocols/transports/libp2p/outgoing-queue.ts';
@@ -9,14 +9,14 @@ describe('an outgoing queue', () => {
     fc.assert(
       fc.property(
         fc.array(pieces, { maxLength: 8 }),
-        fc.infiniteStream(fc.integer({ min: 1, max: 400 })),
+        fc.iterator(fc.integer({ min: 1, max: 400 }), { minLength: Number.POSITIVE_INFINITY }),
         (messages, cuts) => {
           const queue = new OutgoingQueue();
           const decoder = new MessageDecoder(2000);
           const received: Uint8Array[] = [];
           const drain = (least: number) => {
             while (queue.bytes > least) {
-              decoder.push(queue.take(Math.min(queue.bytes, cuts.next().value)));
+              decoder.push(queue.take(Math.min(queue.bytes, cuts.next().value!)));
               for (let message = decoder.read(); message !== null; message = decoder.read()) received.push(message);
             }
           };

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { fanInOf, productOf } from '../../../../src/compression/named/geometry.ts';
 import { type CompressionOptions, planCompression } from '../../../../src/compression/named/plan.ts';

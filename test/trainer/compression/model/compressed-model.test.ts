@@ -76,7 +76,8 @@ describe('a compressed model', () => {
 
   test('trains learned codebooks from the gradients', () => {
     const large = layoutOf([{ name: 'large/kernel', shape: [80, 60] }]);
-    const values = shared.subarray(0, large.size);
+    const draws = seededRandom(4);
+    const values = Float32Array.from({ length: large.size }, () => draws.normal());
     const replica = new CompressedModel(large, { density: 1, levels: 5, quantizer: 'learned-steps' });
     replica.refresh(values, QUANTIZE_FROM);
     const weights = new Float32Array(large.size);

@@ -8,7 +8,7 @@ import {
   type Tensor,
   type Tensor4D,
 } from '@tensorflow/tfjs-core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { chooseBackend, onBackend } from '../../../../trainer/compute/backends.ts';

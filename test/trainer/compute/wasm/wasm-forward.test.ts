@@ -1,5 +1,5 @@
 import { avgPool, conv2d, maxPool, type Tensor4D } from '@tensorflow/tfjs-core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, it } from 'vitest';
 import { isFailure } from '../../../../src/support/errors.ts';
 import { seededRandom } from '../../../../src/support/random.ts';

@@ -1,5 +1,5 @@
 import { sum } from '@tensorflow/tfjs-core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, it } from 'vitest';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { expectSame, normalTensor, startBoth } from '../oracle.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { digitsDataset, MAX_DIGITS } from '../../../../trainer/data/builtin/digits.ts';
 import { glyphs } from '../../../../trainer/data/builtin/digits-glyphs.ts';

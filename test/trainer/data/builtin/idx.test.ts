@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MurmurError } from '../../../../src/support/errors.ts';
 import { MAX_IDX_BYTES, MAX_IDX_SAMPLES, MAX_IDX_SIDE, parseIdx } from '../../../../trainer/data/builtin/idx.ts';
@@ -24,7 +24,7 @@ describe('parseIdx', () => {
     fc.assert(
       fc.property(
         fc.tuple(side, side, side),
-        fc.infiniteStream(fc.integer({ min: 0, max: 255 })),
+        fc.iterator(fc.integer({ min: 0, max: 255 }), { minLength: Number.POSITIVE_INFINITY }),
         fc.boolean(),
         (shape, stream, packed) => {
           const elements = Uint8Array.from([...stream.take(shape[0] * shape[1] * shape[2])]);

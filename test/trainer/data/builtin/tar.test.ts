@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isFailure } from '../../../../src/support/errors.ts';
 import { readTar } from '../../../../trainer/data/builtin/tar.ts';

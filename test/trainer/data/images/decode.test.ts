@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { imageDecoder } from '../../../../trainer/data/images/decode.ts';
 import { MAX_PIXELS } from '../../../../trainer/data/images/image.ts';

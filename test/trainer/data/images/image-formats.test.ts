@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { imageDecoder } from '../../../../trainer/data/images/decode.ts';
 import { BMP, LOSSLESS_WEBP, LOSSY_WEBP } from './image-files.ts';

@@ -2,7 +2,6 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { halfBits } from '../../../../src/entropy-coding/half.ts';
 import { encodeSafetensors } from '../../../../src/formats/safetensors/write-safetensors.ts';
 import { nodeDisk } from '../../../../src/system/disk.ts';
 import { readSafetensors } from '../../../../trainer/formats/interchange/read-safetensors.ts';
@@ -54,7 +53,11 @@ describe('a safetensors file is read', () => {
 
   test.each([
     ['F64', 8, (data: Buffer, value: number, at: number) => data.writeDoubleLE(value, at)],
-    ['F16', 2, (data: Buffer, value: number, at: number) => data.writeUInt16LE(halfBits(value), at)],
+    [
+      'F16',
+      2,
+      (data: Buffer, value: number, at: number) => data.set(new Uint8Array(Float16Array.of(value).buffer), at),
+    ],
     [
       'BF16',
       2,

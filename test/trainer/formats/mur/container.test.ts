@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { tensorCoders } from '../../../../src/compression/tensor-coders/tensor-coders.ts';
 import { leb128 } from '../../../../src/support/bytes.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeFixed16, encodeFixed16 } from '../../../../trainer/formats/mur/sixteen-bits.ts';
 

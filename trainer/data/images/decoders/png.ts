@@ -34,7 +34,7 @@ export function decodePng(content: Uint8Array, rendering: Rendering): RenderedIm
 function chunksOf(content: Uint8Array): Map<string, Uint8Array[]> {
   const chunks = new Map<string, Uint8Array[]>();
   const view = new DataView(content.buffer, content.byteOffset, content.byteLength);
-  for (let at = SIGNATURE_BYTES; at + 8 <= content.length; ) {
+  for (let at = SIGNATURE_BYTES; at + 8 <= content.length;) {
     const end = at + 8 + view.getUint32(at);
     const name = Buffer.from(content.subarray(at + 4, at + 8)).toString('latin1');
     if (name === 'IEND' || end > content.length) break;

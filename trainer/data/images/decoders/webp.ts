@@ -51,7 +51,7 @@ function decodeWebp(decoder: Decoder, content: Uint8Array, rendering: Rendering)
 /** Returns the first chunk of each relevant type, in file order. */
 function chunksOf(file: Buffer): Map<string, Buffer> {
   const chunks = new Map<string, Buffer>();
-  for (let at = RIFF_HEADER_BYTES; at + 8 <= file.length; ) {
+  for (let at = RIFF_HEADER_BYTES; at + 8 <= file.length;) {
     const name = file.toString('latin1', at, at + 4);
     const length = file.readUInt32LE(at + 4);
     if (/^(VP8[ LX]|ANIM|EXIF)$/.test(name) && !chunks.has(name))

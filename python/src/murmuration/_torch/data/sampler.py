@@ -107,7 +107,7 @@ def length_of(sampler: Any) -> int:
     """Returns 0 for a sampler or a loader without a length."""
     try:
         return len(sampler)
-    except (TypeError, NotImplementedError):
+    except TypeError, NotImplementedError:
         return 0
 
 
