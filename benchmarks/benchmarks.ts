@@ -8,6 +8,7 @@ import { realClock } from './real-clock.ts';
 import { rivals } from './rivals.ts';
 import { scaling } from './scaling.ts';
 import { sidecarSpeed } from './sidecar-speed.ts';
+import { onLink } from './speed-up/on-link.ts';
 import { speedUp } from './speed-up/speed-up.ts';
 import { superlinear } from './superlinear.ts';
 import { timeToTarget } from './time-to-target.ts';
@@ -17,6 +18,7 @@ import { forwarding, swarmSize } from './uploads.ts';
 export const benchmarks: readonly Benchmark[] = [
   timeToTarget,
   realClock,
+  onLink,
   speedUp,
   superlinear,
   scaling,

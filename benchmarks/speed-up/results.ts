@@ -27,9 +27,8 @@ export interface SpeedUp {
   readonly speed_up: number;
   /** The budget in bits per parameter and step, or null for none. */
   readonly limit?: number | null;
-  /** What the swarm has sent while it trained, and in its closing passes, in the same unit. */
+  /** What the swarm has sent while it trained, in the same unit. */
   readonly bits?: number;
-  readonly closing_bits?: number;
   /** The fraction of the run before the swarm warned with `LINK_TOO_SLOW`, or 1 if it did not. */
   readonly share_before_warning?: number;
 }
@@ -61,15 +60,24 @@ function seriesOf(all: readonly SpeedUp[]): Series[] {
   const keyOf = ({ system, limit }: SpeedUp) => `${system} ${limit}`;
   return [...new Set(all.map(keyOf))].map((key) => {
     const results = all.filter((each) => keyOf(each) === key);
-    const speedUps = results
-      .filter(({ workload }) => workload !== 'classes')
-      .map((each) => Math.max(LEAST_SPEED_UP, each.speed_up));
+    const speedUps = iidSpeedUps(results);
     const { system, limit = null } = results[0]!;
-    const geometricMean = Math.exp(mean(speedUps.map(Math.log)));
+    const geometricMean = geometricMeanOf(results);
     return { system, limit, results, geometricMean, lowest: Math.min(...speedUps), highest: Math.max(...speedUps) };
   });
 }
 
-export function meanBits({ results }: Series, key: 'bits' | 'closing_bits'): number | null {
-  return results[0]![key] === undefined ? null : mean(results.map((each) => each[key]!));
+function iidSpeedUps(results: readonly Pick<SpeedUp, 'workload' | 'speed_up'>[]): number[] {
+  return results
+    .filter(({ workload }) => workload !== 'classes')
+    .map((each) => Math.max(LEAST_SPEED_UP, each.speed_up));
+}
+
+/** Returns the geometric mean over the IID workloads. */
+export function geometricMeanOf(results: readonly Pick<SpeedUp, 'workload' | 'speed_up'>[]): number {
+  return Math.exp(mean(iidSpeedUps(results).map(Math.log)));
+}
+
+export function meanBits({ results }: Series): number | null {
+  return results[0]!.bits === undefined ? null : mean(results.map(({ bits }) => bits!));
 }

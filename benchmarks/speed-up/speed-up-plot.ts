@@ -13,7 +13,7 @@ export function speedUpPlot({ all, withRivals }: Comparisons): string {
   const series = [all, withRivals].flatMap((each, index) => each.map((one) => ({ ...one, panel: panels[index]! })));
   const points = series
     .filter(({ system }) => system !== 'ddp' && system !== 'unchanged')
-    .map((each) => ({ ...each, title: SYSTEM_TITLES[each.system], bits: each.limit ?? meanBits(each, 'bits') }));
+    .map((each) => ({ ...each, title: SYSTEM_TITLES[each.system], bits: each.limit ?? meanBits(each) }));
   const titles = [...new Set(points.map(({ title }) => title))];
   const ours = points.filter(({ system }) => system === 'swarm');
   const references = series

@@ -9,13 +9,12 @@ export function speedUpTable(columns: readonly Series[]): string {
     row('workload', titleOf),
     ...ddp.results.map(({ workload }) =>
       row(WORKLOAD_TITLES[workload], ({ results }) =>
-        format(results.find((each) => each.workload === workload)!.speed_up),
+        formatSpeedUp(results.find((each) => each.workload === workload)!.speed_up),
       ),
     ),
     row('**geometric mean, IID**', ({ geometricMean }) => `**${geometricMean.toFixed(1)}**`),
     row("as a share of DDP's", ({ geometricMean }) => `${Math.round((100 * geometricMean) / ddp.geometricMean)}%`),
-    row('mean bits sent while training', (series) => meanBits(series, 'bits')?.toFixed(3) ?? ''),
-    row('mean bits in the closing passes', (series) => meanBits(series, 'closing_bits')?.toFixed(3) ?? ''),
+    row('mean bits sent while training', (series) => meanBits(series)?.toFixed(3) ?? ''),
     row('latest `LINK_TOO_SLOW`', latestWarning),
   ]);
 }
@@ -30,8 +29,8 @@ export function rivalTable(series: readonly Series[]): string {
     ['system', ...rows[0]!.results.map(({ workload }) => WORKLOAD_TITLES[workload]), 'geometric mean'],
     ...rows.map((row) => [
       titleOf(row),
-      ...row.results.map((each) => format(each.speed_up)),
-      format(row.geometricMean),
+      ...row.results.map((each) => formatSpeedUp(each.speed_up)),
+      formatSpeedUp(row.geometricMean),
     ]),
   ]);
 }
@@ -46,6 +45,6 @@ function titleOf({ system, limit }: Series): string {
   return system === 'ddp' ? title : `${title}, ${limit === null ? 'no budget' : `${limit} bits`}`;
 }
 
-function format(speedUp: number): string {
+export function formatSpeedUp(speedUp: number): string {
   return speedUp < LEAST_SPEED_UP ? `below ${LEAST_SPEED_UP}` : speedUp.toFixed(1);
 }

@@ -13,20 +13,26 @@ export const speedUp: Benchmark = {
   minutes: 40,
   isOptional: true,
   async run(options) {
-    const names = Object.keys(WORKLOAD_TITLES);
-    const fileOf = (name: string) => join(options.out, `${name}.jsonl`);
-    const chosen = names.flatMap((name) => {
-      const command = slowLinkCommand(['speed_up.py', name], options);
-      return command !== null && (options.workloads?.includes(name) ?? true) ? { name, command } : [];
-    });
-    await onAllCores(chosen, ({ name, command }) => cacheOutput(fileOf(name), command));
-    const results = await Promise.all(names.map((name) => readCachedOutput<SpeedUp>(fileOf(name))));
-    if (results.some(({ length }) => length === 0)) return NOT_MEASURED;
-    const comparisons = comparisonsOf(results.flat());
+    const results = await measureWorkloads<SpeedUp>('speed_up.py', options);
+    if (results === null) return NOT_MEASURED;
+    const comparisons = comparisonsOf(results);
     await writeFile('docs/speed-up.svg', speedUpPlot(comparisons));
     return [speedUpTable(comparisons.all), rivalTable(comparisons.withRivals)].join('\n\n');
   },
 };
+
+/** Runs a script of that benchmark for each workload, and returns its lines. Null if a workload has none yet. */
+export async function measureWorkloads<Line>(script: string, options: BenchmarkOptions): Promise<Line[] | null> {
+  const names = Object.keys(WORKLOAD_TITLES);
+  const fileOf = (name: string) => join(options.out, `${name}.jsonl`);
+  const chosen = names.flatMap((name) => {
+    const command = slowLinkCommand([script, name], options);
+    return command !== null && (options.workloads?.includes(name) ?? true) ? { name, command } : [];
+  });
+  await onAllCores(chosen, ({ name, command }) => cacheOutput(fileOf(name), command));
+  const results = await Promise.all(names.map((name) => readCachedOutput<Line>(fileOf(name))));
+  return results.some(({ length }) => length === 0) ? null : results.flat();
+}
 
 /** Returns the command that runs a script of that benchmark, or null if nothing may run or a data set is missing. */
 export function slowLinkCommand([script, ...args]: readonly string[], options: BenchmarkOptions): string[] | null {

@@ -87,7 +87,7 @@ export class Engine {
       { network, clock, source },
       {
         budget: planning.budget,
-        capacity: () => this.planner.capacity,
+        capacity: () => this.planner.announcedCapacity,
         admits: (peer) => node.connector.admits(peer),
         onInvalid: reporter.invalid,
       },

@@ -56,10 +56,12 @@ export class Uplink {
     const { planner } = this.#components;
     const size = this.#parameters;
     const bytes = this.available((plan.rate! * Math.min(passRounds, plan.passRounds) * size) / passRounds / 8);
-    if (this.isStalled({ ...plan, passRounds }) || bytes <= 0) return null;
+    if (this.#isStalled({ ...plan, passRounds }) || bytes <= 0) return null;
     const most = Math.min(planner.link.maxRoundBytes, (MAX_STREAMED_RATE * size) / passRounds / 8);
     const bonus = planner.isLinkBound ? Math.max(0, Math.min(this.#reservoir.bonus, most - bytes)) : 0;
-    return { passRounds, bytes, rate: (8 * (bytes + bonus) * passRounds) / size };
+    const admitted = this.#admitted(bytes + bonus, plan);
+    if (admitted === 0) return null;
+    return { passRounds, bytes: Math.min(bytes, admitted), rate: (8 * admitted * passRounds) / size };
   }
 
   /** Logs a frame and sends it to the subscribers. Returns its size. A strategy that shares no updates passes null. */
@@ -109,8 +111,14 @@ export class Uplink {
   }
 
   /** Whether this peer or a receiver is too far behind for another round of this plan. */
-  isStalled({ partitions, passRounds }: PlannedRound): boolean {
+  #isStalled({ partitions, passRounds }: PlannedRound): boolean {
     return this.#components.node.exchange.catchUp.isStale || this.backlog() > maxBacklogOf(partitions, passRounds);
+  }
+
+  /** Whether a round of this plan will be skipped, or cut to less than half by the congestion window. */
+  isHoldingBack(plan: PlannedRound): boolean {
+    const bytes = (plan.rate! * this.#parameters) / 8;
+    return this.#isStalled(plan) || 2 * this.#admitted(bytes, plan) < bytes;
   }
 
   /** Waits until the budget allows another update, and at most `inFlight` updates are unacknowledged. */
@@ -122,6 +130,10 @@ export class Uplink {
       await firstNotified([node.exchange.source.progress, recheck], signal);
       recheck.cancel();
     }
+  }
+
+  #admitted(bytes: number, { localSteps }: PlannedRound): number {
+    return this.#components.planner.admitted(bytes, localSteps, this.#reservoir.capacity);
   }
 
   #isAwaited(peer: PeerName): boolean {

@@ -75,7 +75,7 @@ export class Forwarder {
   arrived(origin: OriginKey, sequence: number, bytes: number): void {
     const publisher = this.#publishers.get(peerOf(origin));
     if (publisher === undefined) return;
-    const subscribers = this.#components.source.receivedCounts(() => true, origin).length;
+    const subscribers = this.#components.source.receivedCounts(() => true, origin).size;
     publisher.origin = origin;
     publisher.bytes += subscribers * bytes;
     if (subscribers > 0) publisher.link.sent(sequence, bytes, this.#components.clock.nowMs());
@@ -119,8 +119,9 @@ export class Forwarder {
   #add(name: PeerName): Publisher {
     const { clock, source } = this.#components;
     const end = new AbortController();
-    const receivedCounts = () => (publisher.origin === null ? [] : source.receivedCounts(() => true, publisher.origin));
-    const link = new LinkEstimate({ clock, receipts: source.receipts, receivedCounts }, end.signal);
+    const receivedCounts = () =>
+      publisher.origin === null ? new Map() : source.receivedCounts(() => true, publisher.origin);
+    const link = new LinkEstimate({ clock, source, receivedCounts }, end.signal);
     const publisher: Publisher = { end, link, origin: null, bytes: 0, bytesPerSecond: 0 };
     this.#publishers.set(name, publisher);
     return publisher;

@@ -8,6 +8,8 @@ const IDLE_SHARE = 0.5;
 export class BitReservoir {
   /** For each round of the last two passes, the number of bytes that the round left unused. */
   #unused: number[] = [];
+  /** The most bytes that can be saved, and so the longest burst. */
+  capacity = 0;
   #bytes = 0;
   #perRound = 0;
 
@@ -27,6 +29,7 @@ export class BitReservoir {
     const [earlier, latest] = [this.#unused.slice(0, -passRounds), this.#unused.slice(-passRounds)];
     // `capacity` is the smaller of the unused totals of the last two passes. A surplus of that size is likely to recur.
     const capacity = earlier.length < passRounds ? 0 : Math.min(sumOf(earlier), sumOf(latest));
+    this.capacity = capacity;
     const saved = Math.max(0, Math.min(unused, capacity - this.#bytes));
     this.#bytes = Math.min(capacity, this.#bytes + saved - drawn);
     this.#perRound = capacity / Math.max(1, latest.filter((bytes) => bytes === 0).length);

@@ -2,6 +2,8 @@ import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { ROUND_OVERHEAD_BYTES } from './round-plan.ts';
 
+/** Updates may use this fraction of the limit, because some peers relay more than the average. */
+export const GOSSIP_SHARE = 0.75;
 /** The initial rate limit in bytes per second, which is a quarter of a 1 Mbit/s uplink. */
 const FIRST_LIMIT = 32_000;
 /**

@@ -1,8 +1,8 @@
 import { MAX_RATE, MAX_SPARSE_RATE, MIN_DENSE_RATE } from '../../src/codecs/rate-encoder.ts';
 import type { MeasuredLink } from './link-estimate.ts';
 
-/** Updates may use this fraction of the link. The rest lets queues drain, and leaves room for other traffic. */
-export const LINK_SHARE = 0.75;
+/** Updates may use this fraction of the link. The rest lets queues drain. */
+export const LINK_SHARE = 0.95;
 /** The fraction of a budget that goes to updates. The rest covers framing, acknowledgments and status messages. */
 export const BUDGET_SHARE = 0.9;
 /**

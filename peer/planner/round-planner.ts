@@ -11,7 +11,7 @@ import type { SplitWatch } from '../membership/split-watch.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
 import { DensityCeiling } from './density-ceiling.ts';
 import { type ExchangeEstimate, estimateOf } from './estimate.ts';
-import { GossipWindow } from './gossip-window.ts';
+import { GOSSIP_SHARE, GossipWindow } from './gossip-window.ts';
 import { LinkEstimate, type MeasuredLink } from './link-estimate.ts';
 import { PlanCache } from './plan-cache.ts';
 import {
@@ -33,8 +33,6 @@ const SMOOTHING = 0.25;
 const EVENT_MS = 1_000;
 /** A `tuned` event is emitted if the rate changes by at least this factor, or if the steps per round change. */
 const NOTICED_FACTOR = 1.25;
-/** If a delivery takes longer than this on an unmeasured link, the initial bandwidth guess is probably far too high. */
-const REFUTING_DELAY_MS = 500;
 /** The step time that is assumed until one has been measured. It is long, so that the first round has one step. */
 const FIRST_STEP_MS = 60_000;
 const FLOAT_BITS = 32;
@@ -142,12 +140,7 @@ export class RoundPlanner {
     const receivedCounts = () =>
       source.receivedCounts((peer) => members.isActive(peer) || peer === this.forwarder?.name);
     const isLinkBound = () => this.isLinkBound;
-    this.link = new LinkEstimate({
-      clock,
-      receipts: source.receipts,
-      receivedCounts,
-      isLinkBound,
-    });
+    this.link = new LinkEstimate({ clock, source, receivedCounts, isLinkBound });
     this.#components = components;
     this.#init = init;
     this.streamCosts = new StreamCostMeter(init.parameters);
@@ -183,15 +176,11 @@ export class RoundPlanner {
     return Number.isFinite(capacity) ? capacity : undefined;
   }
 
-  /**
-   * The capacity to announce in the status message. A small model (`streaming` is `'slow-link'`) is slow to measure its
-   * link, so its capacity starts as a guess. Returns undefined if slow deliveries suggest that the guess is too high,
-   * so that other peers do not choose this peer as a forwarder.
-   */
+  /** The capacity to announce in the status message. Peers choose their forwarder by it, so it must not be a guess. */
   get announcedCapacity(): number | undefined {
-    const { isMeasured, latencyMs, queuedMs } = this.link;
-    const isGuess = this.#init.streaming === 'slow-link' && this.#window === null && !isMeasured;
-    return isGuess && latencyMs + queuedMs > REFUTING_DELAY_MS ? undefined : this.capacity;
+    const { capacity } = this;
+    if (capacity === undefined || this.#window !== null) return capacity;
+    return Math.min(capacity, 1000 * this.link.provenBandwidth * Math.max(1, this.copies)) || undefined;
   }
 
   /** The bytes per second at which this peer may publish. */
@@ -212,6 +201,12 @@ export class RoundPlanner {
     return this.allowedBytesPerSecond >= 0.99 * (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY)
       ? 'forwarder'
       : 'uplink';
+  }
+
+  /** Returns how many of a round's bytes the link takes now. Gossip has a congestion control of its own. */
+  admitted(bytes: number, steps: number, burstBytes: number): number {
+    const roundMs = Math.max(1, steps * this.stepMs + (this.#fixedMs.value ?? 0));
+    return this.#window === null ? this.link.admitted(bytes, roundMs, burstBytes) : bytes;
   }
 
   useForwarder(offer: ForwarderOffer | null): void {
@@ -273,7 +268,8 @@ export class RoundPlanner {
   #pathAt(bytesPerMs: number): MeasuredLink {
     const { latencyMs, maxRoundBytes } = this.link;
     const forwarded = (this.forwarder?.bytesPerSecond ?? Number.POSITIVE_INFINITY) / 1000 / LINK_SHARE;
-    const gossiped = (this.#window?.limit ?? Number.POSITIVE_INFINITY) / 1000 / Math.max(1, this.copies);
+    const gossiped =
+      (GOSSIP_SHARE * (this.#window?.limit ?? Number.POSITIVE_INFINITY)) / 1000 / LINK_SHARE / Math.max(1, this.copies);
     // Multiplying by `dilation` converts bytes per ms of wall-clock time to bytes per ms of compute time. A plan counts
     // only compute time.
     const dilation = this.#window?.dilation ?? 1;
@@ -284,7 +280,8 @@ export class RoundPlanner {
     const mayWait = this.#init.mayWait && this.#waitingLimit.allowsWaiting;
     const receivers = this.#components.split.contributing() - 1;
     // Without receivers, there is no link to measure and nothing limits the rate.
-    const link = receivers === 0 ? NO_LINK : this.#pathAt(this.link.bytesPerMs);
+    const bytesPerMs = this.#window === null ? this.link.pacedBytesPerMs : this.link.bytesPerMs;
+    const link = receivers === 0 ? NO_LINK : this.#pathAt(bytesPerMs);
     const { copies, isSkewed } = this;
     const times = {
       stepMs: this.stepMs,
@@ -323,7 +320,7 @@ export class RoundPlanner {
     const partitions = plan.passRounds > 1 ? plan.passRounds : this.#init.partitions;
     if (receivers > 0) this.#report(plan, { partitions, density: densityAtRate(plan.rate * plan.passRounds) });
     if (this.estimate !== null) {
-      const bytes = (copies * (this.#bytesOf(plan) + ROUND_OVERHEAD_BYTES)) / LINK_SHARE;
+      const bytes = (copies * (this.#bytesOf(plan) + ROUND_OVERHEAD_BYTES)) / GOSSIP_SHARE;
       const computeMs = Math.max(1, plan.steps * this.stepMs);
       this.#window?.update({
         peers: receivers + 1,

@@ -20,7 +20,11 @@ export class StepCapacity {
    *
    * @param maxBytes The size of the largest update.
    */
-  next({ latencyMs, queuedMs, maxRoundBytes, bandwidth }: LinkEstimate, stepMs: number, maxBytes: number): number {
+  next(
+    { latencyMs, uplinkQueuedMs: queuedMs, maxRoundBytes, bandwidth }: LinkEstimate,
+    stepMs: number,
+    maxBytes: number,
+  ): number {
     // Until the first receipt, the latency is unknown.
     if (this.#bytes === null || bandwidth === Number.POSITIVE_INFINITY) {
       this.#bytes = maxRoundBytes;

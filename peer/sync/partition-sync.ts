@@ -367,7 +367,7 @@ export class PartitionSync {
       oscillation: this.fairness.oscillation(rounds.plan),
       receivedPasses: host.receivedPasses,
       inFlight: this.#inFlight(steps),
-      isStalled: engine.uplink.isStalled(rounds.plan),
+      isStalled: engine.uplink.isHoldingBack(rounds.plan),
       finalOthers: this.#finalOthers,
       historyOf: (block) => ({
         isJump: hasJumped(block),
@@ -426,7 +426,7 @@ export class PartitionSync {
   #inFlight(steps: number): number {
     const { rounds, node, uplink } = this.#components.engine;
     const { passRounds, waits, rate = 0 } = rounds.plan;
-    if (passRounds > 1 || waits || uplink.isStalled(rounds.plan) || rate < MIN_DENSE_RATE) return 0;
+    if (passRounds > 1 || waits || uplink.isHoldingBack(rounds.plan) || rate < MIN_DENSE_RATE) return 0;
     const roundSamples = steps * this.#init.config.batchSize;
     const lags = node.members.trainers().map(({ samples }) => 1 + (node.metrics.swarm.own - samples) / roundSamples);
     return lags.reduce((sum, lag) => sum + Math.max(0, Math.min(1, lag)), 0) / lags.length || 0;

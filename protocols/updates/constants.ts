@@ -31,7 +31,7 @@ export function maxFrameBytes(layout: TensorLayout): number {
 }
 
 /** The update feed protocol (see README.md). A receiver opens one stream per scope. */
-export const UPDATES_PROTOCOL = '/murmuration/updates/4';
+export const UPDATES_PROTOCOL = '/murmuration/updates/5';
 
 /**
  * How long to wait for a source to acknowledge the close of a feed before aborting the channel. The acknowledgment

@@ -28,8 +28,11 @@ export type ReceiverMessage =
     }
   /** Acknowledges this many more updates, which frees their bytes in the flow-control window. */
   | { readonly kind: 'taken'; readonly updates: number }
-  /** Confirms that this many more updates have arrived, whether or not the accumulator has taken them. */
-  | { readonly kind: 'received'; readonly updates: number }
+  /**
+   * Confirms that this many more updates have arrived, whether or not the accumulator has taken them. `timestamp` is the
+   * low 32 bits of the receiver's clock in milliseconds.
+   */
+  | { readonly kind: 'received'; readonly updates: number; readonly timestamp: number }
   /** The origin names that the source requested with `who`. */
   | { readonly kind: 'names'; readonly origins: readonly OriginKey[] };
 
@@ -78,7 +81,7 @@ const bytesField = z.instanceof(Uint8Array);
 /** zod tries the variants in order, so the most frequent comes first. */
 const receiverSchema = z.union([
   z.tuple([z.literal(TAKEN), windowField]),
-  z.tuple([z.literal(RECEIVED), windowField]),
+  z.tuple([z.literal(RECEIVED), windowField, uint32Field]),
   z.tuple([
     z.literal(SUBSCRIBE),
     z.array(peerNameField).min(1).max(MAX_SCOPE_PEERS),
@@ -109,7 +112,7 @@ const noticeSchema = z.union([
 
 export function encodeReceiverMessage(message: ReceiverMessage): Uint8Array {
   if (message.kind === 'taken') return packTuple([TAKEN, message.updates]);
-  if (message.kind === 'received') return packTuple([RECEIVED, message.updates]);
+  if (message.kind === 'received') return packTuple([RECEIVED, message.updates, message.timestamp]);
   if (message.kind === 'names') return packTuple([NAMES, message.origins]);
   const { scope, windowBytes, salt } = message;
   const vector = encodeShortVector(message.vector);
@@ -122,7 +125,7 @@ export function encodeReceiverMessage(message: ReceiverMessage): Uint8Array {
 export function decodeReceiverMessage(bytes: Uint8Array, maxBytes: number): ReceiverMessage {
   const fields = decodeTuple('subscription', bytes, receiverSchema, maxBytes);
   if (fields[0] === TAKEN) return { kind: 'taken', updates: fields[1] };
-  if (fields[0] === RECEIVED) return { kind: 'received', updates: fields[1] };
+  if (fields[0] === RECEIVED) return { kind: 'received', updates: fields[1], timestamp: fields[2] };
   if (fields[0] === NAMES) return { kind: 'names', origins: fields[1] };
   const [, peers, vector, windowBytes, salt] = fields;
   const scope = fields.length === 7 ? { arc: { from: fields[5], to: fields[6] }, but: peers } : peers;

@@ -29,8 +29,8 @@ export interface SubscriptionComponents {
   /** The batch timer shared by all of the source's subscriptions. */
   readonly batchTimer: BatchTimer;
   readonly merge: DeliveriesComponents['merge'];
-  /** Notified whenever the receiver confirms that updates have arrived. */
-  readonly receipts: Notifier;
+  /** Called with the receipt's timestamp whenever the receiver confirms that updates have arrived. */
+  readonly onReceipt: (timestamp: number) => void;
   /** Called with the receiver's update count for each origin in its version vector. */
   readonly onRemoteCount: (origin: OriginKey, sequence: number) => void;
 }
@@ -42,7 +42,7 @@ export class Subscription {
   readonly #batchTimer: BatchTimer;
   readonly #onRemoteCount: SubscriptionComponents['onRemoteCount'];
   readonly #progress: Notifier;
-  readonly #receipts: Notifier;
+  readonly #onReceipt: SubscriptionComponents['onReceipt'];
   readonly #wake = new Notifier();
   #isInScope: ScopeTest = () => false;
   readonly #deliveries: Deliveries;
@@ -68,7 +68,7 @@ export class Subscription {
     this.#batchTimer = components.batchTimer;
     this.#onRemoteCount = components.onRemoteCount;
     this.#progress = progress;
-    this.#receipts = components.receipts;
+    this.#onReceipt = components.onReceipt;
     const { log, merge } = components;
     const vectorEntry = (origin: OriginKey) => this.#vectorEntry(origin);
     const onPending = () => this.#wake.notify();
@@ -161,7 +161,8 @@ export class Subscription {
         continue;
       }
       if (message.kind === 'received') {
-        this.#onReceipt(message.updates);
+        this.#confirm(message.updates);
+        this.#onReceipt(message.timestamp);
         continue;
       }
       this.#confirmed -= message.updates;
@@ -175,11 +176,10 @@ export class Subscription {
     }
   }
 
-  #onReceipt(updates: number): void {
+  #confirm(updates: number): void {
     this.#confirmed += updates;
     if (this.#confirmed > this.#inFlight.length) throw violation('more updates were confirmed than were sent');
     for (const { delivery, to } of this.#inFlight.slice(0, Math.max(0, this.#confirmed))) delivery.received = to;
-    this.#receipts.notify();
   }
 
   async #send(): Promise<void> {

@@ -176,7 +176,8 @@ export class UpdateFeed {
   #confirm(updates: number): void {
     this.#unconfirmedUpdates += updates;
     if (this.#isSendingReceipt || this.#unconfirmedUpdates === 0) return;
-    const receipt = { kind: 'received', updates: this.#unconfirmedUpdates } as const;
+    const timestamp = Math.round(this.#clock.nowMs()) >>> 0;
+    const receipt = { kind: 'received', updates: this.#unconfirmedUpdates, timestamp } as const;
     this.#unconfirmedUpdates = 0;
     this.#isSendingReceipt = true;
     void this.#send(receipt).then(() => {

@@ -48,6 +48,8 @@ export class UpdateSource {
   readonly progress = new Notifier();
   /** Notified when a subscriber confirms that updates have arrived. */
   readonly receipts = new Notifier();
+  /** Who has sent the latest receipt, and the low 32 bits of that peer's clock at the time. */
+  latestReceipt: { readonly peer: PeerName; readonly timestamp: number } | null = null;
 
   constructor(components: { network: Network; clock: Clock; log: UpdateLog }, init: UpdateSourceInit) {
     this.#components = components;
@@ -107,11 +109,12 @@ export class UpdateSource {
    *
    * @param origin Whose updates to count. Defaults to this peer's current origin.
    */
-  receivedCounts(peers: (peer: PeerName) => boolean, origin = this.#init.identity.origin): number[] {
+  receivedCounts(peers: (peer: PeerName) => boolean, origin = this.#init.identity.origin): Map<PeerName, number> {
     const author = authorOf(origin);
-    return [...this.#subscriptions]
-      .filter((each) => each.covers(author) && each.keepsUp && peers(each.remote))
-      .map((each) => each.received(origin));
+    const subscriptions = [...this.#subscriptions].filter(
+      (each) => each.covers(author) && each.keepsUp && peers(each.remote),
+    );
+    return new Map(subscriptions.map((each) => [each.remote, each.received(origin)]));
   }
 
   /** Returns the peers that get the updates of an origin from this one. */
@@ -173,10 +176,11 @@ export class UpdateSource {
     const merge = (entries: readonly LogEntry[]) =>
       layout && mergeUpdates(entries, { layout, unit, nowMs: clock.nowMs() });
     const batchTimer = this.#batchTimer;
-    const subscription = new Subscription(
-      { channel, log, batchTimer, merge, receipts: this.receipts, onRemoteCount },
-      this.progress,
-    );
+    const onReceipt = (timestamp: number) => {
+      this.latestReceipt = { peer: channel.remote, timestamp };
+      this.receipts.notify();
+    };
+    const subscription = new Subscription({ channel, log, batchTimer, merge, onReceipt, onRemoteCount }, this.progress);
     try {
       this.#enforceSubscriptionLimit(channel.remote);
       this.#subscriptions.add(subscription);

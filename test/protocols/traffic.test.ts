@@ -3,8 +3,8 @@ import { TrafficMeter, trafficKindOf, trafficKinds } from '../../protocols/traff
 
 test('traffic is classified by protocol name and by which side opened the channel', () => {
   const meter = new TrafficMeter();
-  meter.sent(trafficKindOf('/murmuration/updates/4', false), 1);
-  meter.sent(trafficKindOf('/murmuration/updates/4', true), 2);
+  meter.sent(trafficKindOf('/murmuration/updates/5', false), 1);
+  meter.sent(trafficKindOf('/murmuration/updates/5', true), 2);
   meter.sent(trafficKindOf('/murmuration/replica/1', false), 4);
   meter.sent(trafficKindOf('/murmuration/replica/2', true), 8);
   meter.sent(trafficKindOf('/murmuration/hello/1', false), 16);
@@ -18,6 +18,6 @@ test('traffic is classified by protocol name and by which side opened the channe
 
 test('transport bytes are never negative while data is still buffered', () => {
   const meter = new TrafficMeter();
-  meter.sent(trafficKindOf('/murmuration/updates/4', false), 500);
+  meter.sent(trafficKindOf('/murmuration/updates/5', false), 500);
   expect(meter.sentByKind(400)).toMatchObject({ updates: 500, transport: 0 });
 });

@@ -4,6 +4,7 @@ import { simulateLoop } from '../../api/swarm.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';
 
@@ -86,6 +87,38 @@ describe('a pruned peer', () => {
       1.3 * 0.25,
     );
   });
+});
+
+describe('peers with enough to send', () => {
+  test.each([
+    [0.1, 150],
+    [1, 5],
+  ])(
+    'fill uplinks of %f Mbit/s with %i ms of latency, and choose no equally slow forwarder',
+    async (uplinkMbits, latencyMs) => {
+      const events: PeerEvent[] = [];
+      const [steps, stepMs] = [600, 50];
+      const source = seededRandom('noise');
+      const noise = Float32Array.from({ length: 2 ** 18 }, () => source.normal());
+      await simulateLoop(
+        async (joinSwarm, shard) => {
+          const [w, random] = [new Float32Array(2 ** 17), seededRandom(shard)];
+          const swarm = await joinSwarm({ tensors: { w }, onWarning: () => {} });
+          while (swarm.steps < steps) {
+            const step = noise.subarray(random.below(w.length));
+            for (let i = 0; i < w.length; i++) w[i]! += 1e-3 * step[i]!;
+            await swarm.step();
+          }
+          await swarm.leave();
+        },
+        { peers: 4, stepMs, uplinkMbits, latencyMs, onEvent: (event) => events.push(event) },
+      );
+      const share = (1000 * bytesPerStep(events, 0.1, 0.95, 1)) / stepMs / (BYTES_PER_MBIT * uplinkMbits);
+      expect(share).toBeGreaterThan(0.9);
+      expect(share).toBeLessThan(1.05);
+      expect(events.filter(({ type }) => type === 'forwarding')).toEqual([]);
+    },
+  );
 });
 
 describe('ako', () => {

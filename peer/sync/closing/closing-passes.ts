@@ -17,13 +17,13 @@ import type { Piece } from './upload-pacer.ts';
 const NEGLIGIBLE = 0.01;
 /** While more than this fraction is unpublished, the final model would suffer, so only a timeout ends the passes. */
 const NOTICEABLE = 0.15;
-/** The passes are allowed at least this much time, however short the run was. */
+/** While that much is unpublished, the passes are allowed this much time, however short the run was. */
 const FREE_MS = 5_000;
 /**
  * The minimum time budget of a pass. Even after the deadline, each remaining partition is published, with as many bits
  * as fit in its share of this time.
  */
-const MIN_PASS_MS = 500;
+const MIN_PASS_MS = 250;
 /**
  * The maximum bits per entry in a pass. A pass at this rate leaves about a tenth of the residual, which a further pass
  * may publish.
@@ -65,9 +65,9 @@ export interface ClosingPassesComponents {
 }
 
 /**
- * Publishes what is left in the residual when a loop finishes. What matters is published however long it takes. For the
- * rest, the passes may take as long as it would take to learn it again: if 10% of the training is unpublished, they may
- * take 10% of the training time.
+ * Publishes what is left in the residual when a loop finishes. What matters is published however long it takes. At the
+ * limit of that, the passes may take as long as it would take to learn the rest again. Below it, that time shrinks with
+ * the square of the unpublished fraction, as its effect on the loss does near a minimum.
  */
 export class ClosingPasses {
   /** The fraction of this peer's training that is still in the residual, as last measured by `surveyResidual`. */
@@ -88,7 +88,7 @@ export class ClosingPasses {
     const isOver = () => signal.aborted || rounds.isStopped;
     const { reporter, metrics } = node;
     const trainedMs = metrics.counters.localSteps === 0 ? 0 : this.#components.engine.steps * planner.stepMs;
-    const worthMs = () => FREE_MS + this.unpublished * trainedMs;
+    const worthMs = () => (FREE_MS + this.unpublished * trainedMs) * Math.min(1, this.unpublished / NOTICEABLE) ** 2;
     let survey = await this.#survey();
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
     for (; !isOver(); survey = await this.#survey()) {

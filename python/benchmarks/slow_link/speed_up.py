@@ -66,6 +66,8 @@ LENGTHS = (0.25, 0.5, 1, 2, 4)
 # The first seed chooses the learning rate. Seed 0 is reserved for tuning the exchange.
 SEEDS = (1, 2)
 PEERS = 4
+# A simulated swarm with a budget, a real one with a budget, and a simulated one whose link has the rate of the budget.
+SWARM_SYSTEMS = ("swarm", "real", "link")
 REFERENCES = Path(__file__).with_name("references.jsonl")
 
 
@@ -101,7 +103,7 @@ class Benchmark:
         """Trains, unless the result is cached."""
         if (run.workload, run.peers) == ("dirichlet", 1):
             run = replace(run, workload="classes")
-        file = self.cache if run.system in ("swarm", "real") else REFERENCES
+        file = self.cache if run.system in SWARM_SYSTEMS else REFERENCES
         for line in map(json.loads, file.read_text().splitlines() if file.exists() else []):
             if Run(**line["run"]) == run:
                 return dict(line["result"])
@@ -167,20 +169,20 @@ class Benchmark:
         for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
             rows += self._tune_rival(workload, rival)
         rows = [{"speed_up": speed_up(row["loss"], losses), **row} for row in rows]
-        rows += [{"system": "swarm", **self._measure_swarm(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
+        rows += [{"system": "swarm", **self.measure_swarm(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
         steps, rate = WORKLOADS[workload]
         own_rate = self.tuned(Run(workload, "one machine", steps, rate, peers=1))["rate"]
         unchanged = [replace(swarm_run(workload, bits), rate=own_rate) for bits in UNCHANGED_BUDGETS]
-        rows += [{"system": "unchanged", **self._measure_swarm(run)} for run in unchanged]
+        rows += [{"system": "unchanged", **self.measure_swarm(run)} for run in unchanged]
         return [{"workload": workload, **row} for row in rows]
 
     def compare_with_real(self, workload: str) -> dict[str, Any]:
         """Returns the speed-ups of a simulated and of a real swarm, with 0.05 bits."""
         run = swarm_run(workload, BUDGETS[0])
-        simulated, real = (self._measure_swarm(each)["speed_up"] for each in (run, replace(run, system="real")))
+        simulated, real = (self.measure_swarm(each)["speed_up"] for each in (run, replace(run, system="real")))
         return {"workload": workload, "simulated": simulated, "real": real}
 
-    def _measure_swarm(self, run: Run) -> dict[str, Any]:
+    def measure_swarm(self, run: Run) -> dict[str, Any]:
         """Compares one run with the best runs of one machine that have the same seed."""
         alone = Run(run.workload, "one machine", *WORKLOADS[run.workload], peers=1)
         machines = []
@@ -207,7 +209,11 @@ class Benchmark:
         name = run.workload.removeprefix("large-")
         data = self.mnist if name in ("diffusion", "classes", "dirichlet") else self.text
         data = self.cifar if name == "resnet" else data
-        if run.system in ("swarm", "real"):
+        if run.system == "link" and run.bits is not None:
+            parameters = len(Worker(_load(run.workload, data, run.peers), run.rate, run.steps, run.seed).weights)
+            uplink = f"--uplink={run.bits * parameters / STEP_SECONDS / 1000:.1f}kbit"
+            return _train_swarm(replace(run, bits=None), data, uplink)
+        if run.system in SWARM_SYSTEMS:
             return _train_swarm(run, data)
         workload = _load(run.workload, data, run.peers)
         workload = replace(workload, batch=round(run.batch_factor * workload.batch))
@@ -230,7 +236,7 @@ def swarm_run(workload: str, bits: float | None) -> Run:
     return Run(workload, "swarm", WORKLOADS[workload][0], SWARM_RATES[workload], bits=bits)
 
 
-def _train_swarm(run: Run, data: Path) -> dict[str, Any]:
+def _train_swarm(run: Run, data: Path, *link: str) -> dict[str, Any]:
     is_real = run.system == "real"
     seconds = REAL_STEP_SECONDS.get(run.workload, STEP_SECONDS) if is_real else STEP_SECONDS
     simulation = [] if is_real else [f"--step={seconds}s", "--latency=12ms", "--coding=free", f"--seed={run.seed}"]
@@ -246,6 +252,7 @@ def _train_swarm(run: Run, data: Path) -> dict[str, Any]:
             f"--peers={run.peers}",
             f"--out={out}",
             *simulation,
+            *link,
             "--",
         ]
         command = [*launcher, *script, *(f"--{name}={value}" for name, value in flags.items() if value is not None)]
@@ -268,11 +275,13 @@ def _swarm_result(
         return float(8 * max(each["bytesSent"] for each in records) / printed["parameters"] / steps)
 
     bits, began = most_bits(of_type("logged")), of_type("started")[0]["atMs"]
+    trained, ended = (max(each["atMs"] for each in of_type(name)) for name in ("logged", "finished"))
     warned = [each["atMs"] - began for each in of_type("warning") if each["code"] == "LINK_TOO_SLOW"]
     return {
         "loss": round(printed["loss"], 5) if math.isfinite(printed["loss"]) else math.inf,
         "bits": bits,
-        "closing_bits": most_bits([each["report"] for each in of_type("finished")]) - bits,
+        "seconds": (ended - began) / 1000,
+        "closing_seconds": (ended - trained) / 1000,
         "share_before_warning": warned[0] / (1000 * steps * step_seconds) if warned else 1,
         "complete": printed["complete"],
         "warnings": sorted({each["code"] for each in of_type("warning")}),

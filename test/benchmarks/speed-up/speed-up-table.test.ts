@@ -3,7 +3,7 @@ import { comparisonsOf } from '../../../benchmarks/speed-up/results.ts';
 import { rivalTable, speedUpTable } from '../../../benchmarks/speed-up/speed-up-table.ts';
 
 test('the mean is geometric, and a speed-up below the measured range counts as its lower end', () => {
-  const swarm = { system: 'swarm', limit: 0.05, bits: 0.04, closing_bits: 0.01 } as const;
+  const swarm = { system: 'swarm', limit: 0.05, bits: 0.04 } as const;
   const table = speedUpTable(
     comparisonsOf([
       { workload: 'gpt', system: 'ddp', speed_up: 2 },

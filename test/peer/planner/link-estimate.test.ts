@@ -15,29 +15,34 @@ class Sender {
   wantedBytes = Number.POSITIVE_INFINITY;
   /** The receiver confirms nothing before this time. */
   pausedUntilMs = 0;
+  /** The longest time for which a receipt queues on its way back. */
+  receiptQueueMs = 0;
+  /** The receiver's clock. */
+  clockOf = (ms: number) => ms;
   /** The size of a token bucket, whose bytes cross the link at once. */
   burstBytes = 0;
   /** The longest time that a round has spent on the link. */
   longestQueueMs = 0;
   readonly link: LinkEstimate;
   readonly clock = new VirtualClock();
-  readonly #receipts = new Notifier();
+  readonly #source = { receipts: new Notifier(), latestReceipt: { peer: 'receiver', timestamp: 0 } };
   readonly #random = seededRandom('jitter');
   readonly #roundMs: number;
   readonly #jitterMs: number;
   #sequence = 0;
   #confirmed = 0;
   #freeMs = 0;
+  #arrivedMs = 0;
   #receiptMs = 0;
 
   constructor(mbits: number, roundMs: number, jitterMs: number) {
     this.bytesPerMs = 125 * mbits;
     this.#roundMs = roundMs;
     this.#jitterMs = jitterMs;
-    const receivedCounts = () => [this.#confirmed];
+    const receivedCounts = () => new Map([['receiver', this.#confirmed]]);
     this.link = new LinkEstimate({
       clock: this.clock,
-      receipts: this.#receipts,
+      source: this.#source,
       receivedCounts,
       isLinkBound: () => true,
     });
@@ -59,18 +64,26 @@ class Sender {
   #round(): number {
     const { link, clock } = this;
     const nowMs = clock.nowMs();
-    const planned = Math.min(link.maxRoundBytes, LINK_SHARE * link.bytesPerMs * this.#roundMs);
+    const planned = link.admitted(
+      Math.min(link.maxRoundBytes, LINK_SHARE * link.pacedBytesPerMs * this.#roundMs),
+      this.#roundMs,
+    );
+    if (planned === 0) return 0;
     const bytes = HEADER_BYTES + Math.min(planned, this.wantedBytes);
     const sequence = ++this.#sequence;
     const pathMs = () => this.latencyMs + this.#jitterMs * this.#random.uniform();
     this.#freeMs = Math.max(this.#freeMs, nowMs) + bytes / this.bytesPerMs;
     const sentMs = Math.max(nowMs, this.#freeMs - this.burstBytes / this.bytesPerMs);
     this.longestQueueMs = Math.max(this.longestQueueMs, sentMs - nowMs);
-    this.#receiptMs = Math.max(this.#receiptMs, Math.max(this.pausedUntilMs, sentMs + pathMs()) + pathMs());
+    const arrivedMs = Math.max(this.#arrivedMs, this.pausedUntilMs, sentMs + pathMs());
+    this.#arrivedMs = arrivedMs;
+    const queuedMs = this.receiptQueueMs && this.receiptQueueMs * this.#random.uniform();
+    this.#receiptMs = Math.max(this.#receiptMs, arrivedMs + pathMs() + queuedMs);
     link.sent(sequence, bytes, nowMs);
     clock.after(this.#receiptMs - nowMs, () => {
       this.#confirmed = Math.max(this.#confirmed, sequence);
-      this.#receipts.notify();
+      this.#source.latestReceipt.timestamp = Math.round(this.clockOf(arrivedMs)) >>> 0;
+      this.#source.receipts.notify();
     });
     return planned;
   }
@@ -78,11 +91,11 @@ class Sender {
 
 const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value) / values.length;
 
-/** The rate reaches 70% of the link within ten seconds, and then stays there on average, without overloading it. */
+/** The rate reaches 70% of the link within ten seconds, and then averages 90%, without overloading it. */
 async function expectRecovery(sender: Sender) {
   expect(Math.max(...(await sender.send(10)))).toBeGreaterThanOrEqual(0.7);
   const share = mean(await sender.send(20));
-  expect(share).toBeGreaterThanOrEqual(0.7);
+  expect(share).toBeGreaterThanOrEqual(0.9);
   expect(share).toBeLessThan(1.05);
 }
 
@@ -134,6 +147,50 @@ test('a longer path is not taken for a slower link', async () => {
   await sender.send(20);
   sender.latencyMs += 100;
   await expectRecovery(sender);
+});
+
+test.each([0.5, 2])(
+  'the link is full again ten seconds after its rate has changed by a factor of %f',
+  async (factor) => {
+    const sender = new Sender(1, 50, 2);
+    await sender.send(20);
+    sender.bytesPerMs *= factor;
+    await sender.send(10);
+    expect(mean(await sender.send(10))).toBeGreaterThan(0.9);
+  },
+);
+
+test('receipts that queue on their way back do not slow the sender', async () => {
+  const sender = new Sender(1, 50, 2);
+  await sender.send(5);
+  sender.receiptQueueMs = 200;
+  await sender.send(5);
+  expect(mean(await sender.send(20))).toBeGreaterThan(0.9);
+});
+
+test.each([-5e-5, 0, 5e-5])(
+  'after two hours with a clock drift of %f, the link is full and its queue short',
+  async (drift) => {
+    const sender = new Sender(1, 100, 2);
+    sender.clockOf = (ms) => 2 ** 32 - 60_000 + (1 + drift) * ms;
+    await sender.send(7_000);
+    sender.longestQueueMs = 0;
+    expect(mean(await sender.send(200))).toBeGreaterThan(0.9);
+    expect(sender.longestQueueMs).toBeLessThan(250);
+  },
+);
+
+test('the first rounds do not flood a slow link', async () => {
+  const sender = new Sender(0.1, 50, 0);
+  await sender.send(10);
+  expect(sender.longestQueueMs).toBeLessThan(1_000);
+});
+
+test('the bandwidth of an unused link is not claimed', async () => {
+  const sender = new Sender(0.1, 100, 0);
+  sender.wantedBytes = 200;
+  await sender.send(10);
+  expect(sender.link.provenBandwidth).toBeLessThan(sender.bytesPerMs);
 });
 
 test('small updates on a busy machine neither measure the link nor lower the estimate', async () => {

@@ -15,9 +15,9 @@ function initialWeights(size: number): Float32Array {
 }
 
 test.each([
-  ['whole', 4_096, 100],
-  ['streamed', 2 ** 17, 0.03],
-])('masks and rounding of a %s model are never published', async (_, size, uplinkMbits) => {
+  ['whole', 4_096, 100, 24],
+  ['streamed', 2 ** 17, 0.03, 30],
+])('masks and rounding of a %s model are never published', async (_, size, uplinkMbits, ownSteps) => {
   const [compressed, dense] = await simulateLoop(
     async (joinSwarm, shard) => {
       const [w, bias] = [initialWeights(size), new Float32Array(64).fill(1)];
@@ -35,8 +35,8 @@ test.each([
   );
   // Only the bias was trained.
   expect(Buffer.from(dense!.w.buffer).equals(Buffer.from(initialWeights(size).buffer))).toBe(true);
-  // The last 24 steps of the compressed peer are its own.
-  expect(compressed!.bias[0]! - dense!.bias[0]!).toBeCloseTo(0.024, 2);
+  // The last 24 steps of the compressed peer are its own, and so are those since it last synced the bias before them.
+  expect(compressed!.bias[0]! - dense!.bias[0]!).toBeCloseTo(1e-3 * ownSteps, 2);
   const { zeros, w, swarm, summary } = compressed!;
   expect(zeros[0]).toBe(0);
   expect(zeros.some((share) => share > 0.1 && share < 0.7)).toBe(true);

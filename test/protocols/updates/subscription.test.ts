@@ -47,7 +47,7 @@ async function subscriptionTo(
       log,
       batchTimer: new BatchTimer({ clock, log }),
       merge,
-      receipts: new Notifier(),
+      onReceipt: () => {},
       onRemoteCount: () => {},
     },
     new Notifier(),

@@ -65,7 +65,7 @@ test.each([
       server.publish(originOf('s'), to);
       await world.pass(500);
     }
-    expect(server.source.receivedCounts(() => true)).toEqual([count]);
+    expect(server.source.receivedCounts(() => true)).toEqual(new Map([['r', count]]));
     expect(server.source.acknowledgedCounts(() => true)).toEqual([0]);
     expect(server.invalid).toEqual([]);
     reader.end.abort();
@@ -76,7 +76,7 @@ test.each([
 describe('a source drops a receiver', () => {
   const subscribe = { kind: 'subscribe' as const, scope: ['s'], vector: [], windowBytes: 300, salt: 0 };
   const taken = (updates: number): ReceiverMessage => ({ kind: 'taken', updates });
-  const received = (updates: number): ReceiverMessage => ({ kind: 'received', updates });
+  const received = (updates: number): ReceiverMessage => ({ kind: 'received', updates, timestamp: 0 });
   const names: ReceiverMessage = { kind: 'names', origins: [originOf('x')] };
   const unknown = aliasOf(originOf('x'), subscribe.salt);
 
