@@ -72,6 +72,7 @@ export class StepMonitor {
   /** The typical size of the measured steps, for the status message. Null during the first syncs. */
   stepSize: number | null = null;
   #peakSize = 0;
+  #smallestSize = Number.POSITIVE_INFINITY;
   readonly #compared = new Set<PeerName>();
 
   constructor(node: SwarmNode, accumulator: Accumulator) {
@@ -152,6 +153,7 @@ export class StepMonitor {
   #record(size: number): void {
     if (size === 0) return;
     this.#recent.add(size);
+    this.#smallestSize = Math.min(this.#smallestSize, size);
     if (!this.#recent.isFull) return;
     const isFirst = this.stepSize === null;
     const median = this.#recent.value!;
@@ -168,8 +170,10 @@ export class StepMonitor {
     const others = members.live().filter((member) => this.#isScaling || this.#isNearby(member));
     const sizes = others.flatMap(({ status }) => status?.loop?.stepSize ?? []);
     const ratio = sizes.length === 0 ? 0 : measured / Math.max(...sizes);
+    // The others may have announced their sizes during a warm-up that this peer has just ended.
+    const leastRatio = this.isLate ? ratio : ratio * Math.min(1, this.#smallestSize / measured);
     // Once the learning rate is known to be wrong, the steps are scaled even if they happen to be smaller.
-    if (ratio <= (this.#isScaling ? 1 : MISMATCH_FACTOR)) return 1;
+    if (this.#isScaling ? ratio <= 1 : !(leastRatio > MISMATCH_FACTOR)) return 1;
     if (!this.#isScaling) {
       const problem = `shard ${shard.number} takes steps about ${Math.round(ratio)} times as large as the swarm's`;
       reporter.warn(

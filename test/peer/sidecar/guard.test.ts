@@ -140,6 +140,20 @@ for (const peers of [2, 3]) {
   });
 }
 
+for (const warmUp of [5, 20]) {
+  scenario(`a peer is not scaled down for ending a warm-up of ${warmUp} steps before a slower one`, async (world) => {
+    const loops = await world.joinAll(2, (shard) => ({ initial: 0.5, stepMs: shard === 0 ? 4 : 16 }));
+    const train = async (loop: SimulatedLoop) => {
+      await loop.train(warmUp, noisyStep(loop, 1e-6));
+      await loop.train(60, noisyStep(loop, 0.01));
+    };
+    await Promise.all(loops.map(train));
+    expect(loops.flatMap((loop) => messagesOf(loop, 'STEP_SIZE_DIFFERS'))).not.toContainEqual(
+      expect.stringContaining('scaled down'),
+    );
+  });
+}
+
 scenario('one peer with far smaller steps does not slow down the majority', async (world) => {
   const loops = await world.joinAll(3, () => ({ initial: 0.5 }));
   await Promise.all(loops.map((loop, shard) => loop.train(60, noisyStep(loop, shard === 0 ? 1e-4 : 0.1))));
