@@ -17,7 +17,9 @@ class _DefaultHandler(logging.Handler):
             return
         try:
             line = self.format(record)
-            if (tqdm := getattr(sys.modules.get("tqdm"), "tqdm", None)) is not None:
+            tqdm = getattr(sys.modules.get("tqdm"), "tqdm", None)
+            # Without a bar, `write` would create tqdm's lock, for which Python starts another process.
+            if tqdm is not None and getattr(tqdm, "_instances", None):
                 tqdm.write(line, file=sys.stderr)
             else:
                 sys.stderr.write(f"{line}\n")
