@@ -22,6 +22,9 @@ BITSANDBYTES_WITHOUT_MOMENTUM = ("adagrad", "rmsprop")
 def clear_momentum(optimizers: Iterable[Optimizer]) -> None:
     """Also replaces all values of the state that are not finite with zeros."""
     for optimizer in optimizers:
+        if isinstance(optimizer, torch.optim.LBFGS):
+            # Its history has caused the step, and would be extended by one that the weights have not taken.
+            optimizer.state.clear()
         has_momentum = getattr(optimizer, "optimizer_name", None) not in (None, *BITSANDBYTES_WITHOUT_MOMENTUM)
         keys = MOMENTUM_KEYS + (BITSANDBYTES_KEYS if has_momentum else ())
         for state in getattr(optimizer, "state", {}).values():
