@@ -18,7 +18,7 @@ const NEGLIGIBLE = 0.01;
 /** While more than this fraction is unpublished, the final model would suffer, so only a timeout ends the passes. */
 const NOTICEABLE = 0.15;
 /** While that much is unpublished, the passes are allowed this much time, however short the run was. */
-const FREE_MS = 5_000;
+const FREE_MS = 1_000;
 /**
  * The minimum time budget of a pass. Even after the deadline, each remaining partition is published, with as many bits
  * as fit in its share of this time.
@@ -91,9 +91,11 @@ export class ClosingPasses {
     const worthMs = () => (FREE_MS + this.unpublished * trainedMs) * Math.min(1, this.unpublished / NOTICEABLE) ** 2;
     let survey = await this.#survey();
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
+    // The time for what had to be published does not count against the worth of the rest.
+    let requiredMs = 0;
     for (; !isOver(); survey = await this.#survey()) {
       const matters = survey.unpublished > NOTICEABLE;
-      const untilMs = Math.min(softMs, hardMs, worthMs());
+      const untilMs = Math.min(softMs, hardMs, (matters ? 0 : requiredMs) + worthMs());
       const minRate: number = matters && before !== null ? Math.max(FIRST_EXTRA_RATE, 2 * before.rate) : 0;
       const limits = { untilMs, hardMs, minRate };
       // `rate` is the bits per entry of the next pass. If it exceeds that of the last pass, continue even without
@@ -107,6 +109,7 @@ export class ClosingPasses {
         Math.min(survey.unpublished / before.unpublished, survey.norm / before.norm) > MAX_LEFT_BY_PASS;
       if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= (matters ? hardMs : untilMs)) break;
       before = { ...survey, rate: Math.min(rate, await this.#pass(survey, limits, signal)) };
+      if (matters) requiredMs = this.#spentMs;
     }
     this.#reportProgress(this.#sentBytes, this.#sentBytes);
     if (!isOver() && survey.unpublished > NOTICEABLE)
