@@ -14,6 +14,8 @@ export const RECHECK_MS = 250;
 const MAX_STREAMED_BACKLOG = 16;
 /** The same for the whole model. Its updates are much larger, so a longer queue would clog a slow link. */
 const MAX_WHOLE_BACKLOG = 1;
+/** A streamed model makes up for cut rounds unless its updates take this many steps to be confirmed. */
+const HELD_STEPS = 16;
 
 /** Returns how many updates may be unacknowledged, in a pass of this many updates and rounds. */
 export function maxBacklogOf(passUpdates: number, passRounds: number): number {
@@ -115,10 +117,12 @@ export class Uplink {
     return this.#components.node.exchange.catchUp.isStale || this.backlog() > maxBacklogOf(partitions, passRounds);
   }
 
-  /** Whether a round of this plan will be skipped, or cut to less than half by the congestion window. */
+  /** Whether a round of this plan will be skipped, or cut to less than half while the link is far behind. */
   isHoldingBack(plan: PlannedRound): boolean {
     const bytes = (plan.rate! * this.#parameters) / 8;
-    return this.#isStalled(plan) || 2 * this.#admitted(bytes, plan) < bytes;
+    const { link, stepMs } = this.#components.planner;
+    const isLasting = plan.passRounds === 1 || link.latencyMs + link.queuedMs >= HELD_STEPS * stepMs;
+    return this.#isStalled(plan) || (isLasting && 2 * this.#admitted(bytes, plan) < bytes);
   }
 
   /** Waits until the budget allows another update, and at most `inFlight` updates are unacknowledged. */
