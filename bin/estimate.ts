@@ -56,7 +56,7 @@ speed-up     ${speedUp}
 peers        ${direct === null ? 'no swarm is expected to beat one machine' : describeSwarm(direct)}
 forwarder    ${describeForwarder(forwarded, direct)}
 
-The speed-up is how many times fewer steps each peer needs than one machine with all the data. The range was measured
+The speed-up is how many times as fast as one machine with all the data the swarm is, by the clock. The range was measured
 on small models and IID data, with up to ${MANY_PEERS} peers. Yours may differ, and is far lower if each peer has its own classes.
 `);
     if (estimate.isTooSlow) printNotice(TOO_SLOW_MESSAGE);

@@ -1,29 +1,32 @@
 import { densityAtRate } from '../../src/codecs/rate-encoder.ts';
 import { formatPercent, formatQuantity } from '../../src/support/format.ts';
 import { lerp } from '../../src/support/lerp.ts';
-import { LINK_SHARE, type PlanningConditions, type RoundPlan } from './round-plan.ts';
+import type { PlanningConditions, RoundPlan } from './round-plan.ts';
 import { MEASURED_PEERS, type StreamConditions, sendersFactorOf, sensitivityOf } from './time-to-result.ts';
 
-/** The lowest, mean and highest speed-up over the benchmark workloads, measured in steps per peer. */
+/** The lowest, mean and highest speed-up over the benchmark workloads, by the clock. */
 export interface SpeedUpRange {
   readonly lowest: number;
   readonly mean: number;
   readonly highest: number;
 }
 
-/** Speed-ups of four peers with IID shards, by bits sent per parameter and step. From docs/reference/benchmarks.md. */
+/**
+ * Speed-ups of four peers with IID shards, by the link's bits per parameter and step. From "On a slow link, by the clock"
+ * in docs/reference/benchmarks.md.
+ */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
-  { bits: 0.014, lowest: 0.5, mean: 1.45, highest: 2.4 },
-  { bits: 0.045, lowest: 1, mean: 2.3, highest: 3.6 },
-  { bits: 0.3, lowest: 1.8, mean: 2.9, highest: 3.9 },
+  { bits: 0.015, lowest: 0.2, mean: 0.6, highest: 1.6 },
+  { bits: 0.05, lowest: 0.9, mean: 2, highest: 2.9 },
+  { bits: 0.35, lowest: 1.5, mean: 2.7, highest: 3.9 },
 ];
 /**
  * Ratios of speed-ups, from "Many peers" in benchmarks/README.md. `ofLength` compares a long run of four peers with a short
  * one (`MEASURED`). `short` and `long` compare sixteen peers with four, in runs of the same length.
  */
 const RATIOS = [
-  { bits: 0.045, ofLength: 1.5, short: 1, long: 1 },
-  { bits: 0.3, ofLength: 1.2, short: 1.6, long: 2.2 },
+  { bits: 0.05, ofLength: 1.5, short: 1, long: 1 },
+  { bits: 0.35, ofLength: 1.2, short: 1.6, long: 2.2 },
 ];
 /** The steps per peer in the runs of `RATIOS`. A run of unknown length counts as long. */
 const RUN_STEPS = { short: 600, long: 2400 };
@@ -72,9 +75,9 @@ export function estimateOf(conditions: EstimateConditions, plan: RoundPlan): Exc
   // senders. Count at least three senders, as in those benchmarks.
   const senders = Math.max(MEASURED_PEERS - 1, receivers);
   const comparable = (bits * senders) / copies;
-  // `planned` is the same measure for the bits that the plan sends. A busy sidecar may send less than the link allows.
-  const planned = (senders * plan.rate) / plan.steps / LINK_SHARE;
-  const speedUp = speedUpAt(plan.isRateReduced ? Math.min(comparable, planned) : comparable, conditions);
+  // Encoding and decoding took no time in those benchmarks.
+  const { sidecar = 1, device = 1 } = plan.slowdowns ?? {};
+  const speedUp = speedUpAt(comparable, conditions, sidecar * device);
   const isTooSlow = comparable < (conditions.isSkewed ? LEAST_SKEWED_BITS * sendersFactorOf(conditions) : LEAST_BITS);
   return { bits, plan, speedUp, isTooSlow, ...outlookOf(plan, comparable, conditions) };
 }
@@ -86,7 +89,8 @@ function outlookOf(
 ): Pick<ExchangeEstimate, 'byClock' | 'limit'> {
   if (slowdowns === undefined) return { byClock: null, limit: null };
   const best = speedUpAt(Number.POSITIVE_INFINITY, conditions)!.mean;
-  const factors = { ...slowdowns, link: best / (speedUpAt(bits, conditions)?.mean ?? 1) };
+  // A link that is too slow by itself has a warning of its own.
+  const factors = { ...slowdowns, link: best / Math.max(1, speedUpAt(bits, conditions)?.mean ?? 1) };
   const limits = (Object.keys(factors) as (keyof typeof factors)[]).sort((a, b) => factors[b] - factors[a]);
   const byClock = best / limits.reduce((product, limit) => product * factors[limit], 1);
   return { byClock, limit: byClock < 1 || factors[limits[0]!] >= NOTICEABLE_SLOWDOWN ? limits[0]! : null };
@@ -126,7 +130,7 @@ export function describeEstimate({
  * speed-up follows one power law in the number of peers up to four peers, and another from four to sixteen. Below four
  * peers, it is capped at the number of peers. It also grows with the length of the run, but for that reason never beyond four with four peers.
  */
-function speedUpAt(bits: number, { receivers, maxSteps }: EstimateConditions): SpeedUpRange | null {
+function speedUpAt(bits: number, { receivers, maxSteps }: EstimateConditions, slowdown = 1): SpeedUpRange | null {
   if (!(bits >= MEASURED[0]!.bits)) return null;
   const peers = receivers + 1;
   const { short, long } = RUN_STEPS;
@@ -141,11 +145,11 @@ function speedUpAt(bits: number, { receivers, maxSteps }: EstimateConditions): S
   const growth = Math.log(Math.min(peers, MANY_PEERS) / MEASURED_PEERS) / Math.log(MANY_PEERS / MEASURED_PEERS);
   const at = (end: keyof SpeedUpRange) => {
     const ofShort = interpolate(MEASURED, end, bits);
-    // The lowest figure is Muon's, which hardly gains from a longer run.
+    // The lowest figure may be Muon's, which hardly gains from a longer run.
     const ofFour = end === 'lowest' ? ofShort : Math.max(ofShort, Math.min(MEASURED_PEERS, ofShort * ofLength));
     return peers < MEASURED_PEERS ? Math.min(peers, ofFour ** sensitivityOf({ receivers })) : ofFour * ofMany ** growth;
   };
-  return { lowest: at('lowest'), mean: at('mean'), highest: at('highest') };
+  return { lowest: at('lowest') / slowdown, mean: at('mean') / slowdown, highest: at('highest') / slowdown };
 }
 
 /** Interpolates linearly in `log(bits)`. Outside the range of the points, returns the nearest point's value. */

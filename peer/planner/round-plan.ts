@@ -73,8 +73,6 @@ export interface RoundPlan {
   readonly passRounds: number;
   /** The interval, in steps, at which a streaming loop applies received updates, even in the middle of a round. */
   readonly collectSteps?: number | undefined;
-  /** Whether the plan sends fewer bits per step than it would if syncing took no time. */
-  readonly isRateReduced?: boolean | undefined;
   /** The factor by which each bottleneck lengthens a streamed run. */
   readonly slowdowns?: Readonly<Record<'sidecar' | 'device' | 'short run', number>> | undefined;
 }

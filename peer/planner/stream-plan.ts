@@ -94,7 +94,6 @@ export function planStream(conditions: StreamConditions, last: RoundPlan | null 
   return {
     ...plan,
     rate: Math.min(plan.rate, (8 * conditions.link.maxRoundBytes) / conditions.parameters),
-    isRateReduced: plan.rate / plan.steps < free.rate / free.steps,
     // The cost model was fitted to streamed runs, so it predicts no slowdowns for other runs.
     slowdowns: conditions.streaming === 'never' ? undefined : slowdownsOf(later.plan, later.free, settled),
   };

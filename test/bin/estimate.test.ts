@@ -9,7 +9,7 @@ test('GPT-2 on a home uplink is streamed', async () => {
   const { status, stdout } = await estimate('124M', '300ms', '20mbit');
   expect(status).toBe(0);
   expect(stdout).toMatch(
-    /0\.048 bits per parameter and step.*one of 16 partitions after each step.*1\.67 GB.*speed-up +1\.0 to 4\.0/s,
+    /0\.048 bits per parameter and step.*one of 16 partitions after each step.*1\.67 GB.*speed-up +0\.9 to 4\.0/s,
   );
 });
 
@@ -33,7 +33,7 @@ test('a fast uplink is worth many peers, and needs no forwarder', async () => {
 
 test('fast steps on a fast link are limited by the sidecar, which lowers the speed-up', async () => {
   const { stdout, stderr } = await estimate('1B', '300ms', '10gbit', '--cores', '2');
-  expect(stdout).toMatch(/one of \d\d partitions.*this model needs 8.*busy for \d+%.*speed-up +0\.6 to 2\.7/s);
+  expect(stdout).toMatch(/one of \d\d partitions.*this model needs 8.*busy for \d+%.*speed-up +0\.3 to 0\.8/s);
   expect(stderr).toContain('syncs cannot keep up');
 });
 

@@ -40,11 +40,11 @@ test('there is no figure below the measured range', () => {
 
 test("the ranges are those of the manual's table, without the classes that are split by peer", () => {
   const page = readFileSync(new URL('../../../docs/reference/benchmarks.md', import.meta.url), 'utf8');
-  const table = page.slice(page.indexOf('<!-- speed-up -->'), page.indexOf('| classes split by peer | 5'));
+  const table = page.slice(page.indexOf('<!-- on-link -->'), page.indexOf('| classes split by peer |'));
   const rows = table.trim().split('\n').slice(3);
   expect(rows).toHaveLength(7);
-  for (const [column, bits] of [0.3, 0.045, 0.014].entries()) {
-    const speedUps = rows.map((row) => Number.parseFloat(row.split('|')[4 + column]!));
+  for (const [column, bits] of [0.35, 0.05, 0.015].entries()) {
+    const speedUps = rows.map((row) => Number.parseFloat(row.split('|')[2 + column]!.replace('below 0.25', '0.2')));
     expect(speedUpOf((1.0001 * bits * 124) / 0.3, 4, 600)).toEqual({
       mean: expect.closeTo(speedUps.reduce((product, each) => product * each) ** (1 / speedUps.length), 1),
       lowest: expect.closeTo(Math.min(...speedUps)),
