@@ -57,7 +57,8 @@ peers        ${direct === null ? 'no swarm is expected to beat one machine' : de
 forwarder    ${describeForwarder(forwarded, direct)}
 
 The speed-up is how many times as fast as one machine with all the data the swarm is, by the clock. The range was measured
-on small models and IID data, with up to ${MANY_PEERS} peers. Yours may differ, and is far lower if each peer has its own classes.
+on small models and IID data, with up to ${MANY_PEERS} peers. Yours may differ. It is far lower if each peer has its own classes,
+or if the latency is many steps long.
 `);
     if (estimate.isTooSlow) printNotice(TOO_SLOW_MESSAGE);
     if (isSidecarTooSlow(estimate)) printNotice(`on such cores, ${SIDECAR_TOO_SLOW_MESSAGE}`);

@@ -16,9 +16,9 @@ export interface SpeedUpRange {
  * in docs/reference/benchmarks.md.
  */
 const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
-  { bits: 0.015, lowest: 0.2, mean: 0.6, highest: 1.6 },
-  { bits: 0.05, lowest: 0.9, mean: 2, highest: 2.9 },
-  { bits: 0.35, lowest: 1.5, mean: 2.7, highest: 3.9 },
+  { bits: 0.015, lowest: 0.2, mean: 0.75, highest: 1.7 },
+  { bits: 0.05, lowest: 0.9, mean: 2, highest: 3 },
+  { bits: 0.35, lowest: 1.5, mean: 2.8, highest: 3.9 },
 ];
 /**
  * Ratios of speed-ups, from "Many peers" in benchmarks/README.md. `ofLength` compares a long run of four peers with a short

@@ -67,11 +67,7 @@ export function worthwhileSwarm(setup: Omit<LoopSetup, 'peers'>): SwarmAdvice | 
   const swarms = Array.from({ length: MANY_PEERS - 1 }, (_, index) => {
     const peers = index + 2;
     const estimate = estimateLoop({ ...setup, peers });
-    return {
-      peers,
-      estimate,
-      speedUp: Math.min(estimate.byClock ?? Number.POSITIVE_INFINITY, estimate.speedUp?.mean ?? 0),
-    };
+    return { peers, estimate, speedUp: estimate.speedUp?.mean ?? 0 };
   });
   const least = Math.max(...swarms.map(({ speedUp }) => speedUp)) / (1 + NEGLIGIBLE_GAIN);
   if (least <= 1) return null;
