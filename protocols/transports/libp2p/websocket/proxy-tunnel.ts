@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { isIP, type Socket } from 'node:net';
+import { type Duplex, duplexPair } from 'node:stream';
 import { connect } from 'node:tls';
 import { getProxyForUrl } from 'proxy-from-env';
 import { proxyIn, proxyRefusal } from '../../../../src/system/proxy.ts';
@@ -39,7 +40,16 @@ export async function tunnelTo(url: URL, proxy: URL, signal: AbortSignal): Promi
     throw new Error(`it ${proxyRefusal(statusCode)}`);
   }
   socket.setNoDelay();
-  return isSecure ? connect({ socket, host: hostOf(url), servername: serverNameOf(url) }) : socket;
+  return isSecure ? connect({ socket: streamOf(socket), host: hostOf(url), servername: serverNameOf(url) }) : socket;
+}
+
+/** Node's HTTP client drops a socket that has unread bytes, even those of a TLS handshake. A plain stream hides them. */
+function streamOf(socket: Socket): Duplex {
+  const [stream, other] = duplexPair();
+  socket.pipe(other).pipe(socket);
+  socket.on('error', () => stream.destroy());
+  stream.on('close', () => (stream.writableFinished ? socket.destroySoon() : socket.destroy()));
+  return stream;
 }
 
 function hostOf(url: URL): string {
