@@ -32,10 +32,10 @@ const onRealTime = [
  */
 const isolated = [
   // These register methods for their whole thread.
-  'test/scenarios/own-methods.test.ts',
+  'test/trainer/resolver/own-methods.test.ts',
   'test/simulation/outer-optimizer.test.ts',
   'test/contract/{compute,layer}.test.ts',
-  'test/runner/trainer/run-scenario.test.ts',
+  'test/trainer/run/run-scenario.test.ts',
   'test/simulation/planted-bugs/*.test.ts',
   'test/src/kernels/{elementwise,float-vectors}.test.ts',
   'test/trainer/compute/{backend*,device-*,kernel-set,native-*,tensorflow/*,wasm/wasm-kernels,webgpu/*}.test.ts',

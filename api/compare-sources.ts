@@ -1,10 +1,10 @@
 import { join } from 'shlex';
+import { scriptWorkload } from '../loop/compare/workload.ts';
 import { runComparison } from '../runner/compare/compare.ts';
 import type { ComparedWorkload } from '../runner/compare/comparison.ts';
 import type { Findings } from '../runner/compare/findings.ts';
-import { scriptWorkload } from '../runner/script/compare/workload.ts';
-import { trainerWorkload } from '../runner/trainer/compare/workload.ts';
 import { configError } from '../src/support/errors.ts';
+import { trainerWorkload } from '../trainer/compare/workload.ts';
 import type { CompareOptions } from './compare-options.ts';
 import type { ScenarioSource } from './run-options.ts';
 import { scriptComponents, scriptOf } from './script.ts';

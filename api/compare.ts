@@ -1,7 +1,7 @@
+import type { ScriptResults } from '../loop/compare/results.ts';
+import type { ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
 import type { Findings } from '../runner/compare/findings.ts';
-import type { ScriptResults } from '../runner/script/compare/results.ts';
-import type { TrainerResults } from '../runner/trainer/compare/review.ts';
-import type { ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
+import type { TrainerResults } from '../trainer/compare/review.ts';
 import type { CompareOptions } from './compare-options.ts';
 import { AbortError } from './errors.ts';
 import type { ScenarioSource } from './run-options.ts';

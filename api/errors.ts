@@ -1,4 +1,4 @@
-import type { Summary } from '../runner/trainer/results/trainer-summary.ts';
+import type { Summary } from '../trainer/results/trainer-summary.ts';
 
 /** Thrown when a call is stopped through its `signal`. The signal's reason is in `cause`. */
 export class AbortError extends Error {

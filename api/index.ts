@@ -3,20 +3,14 @@
  * the process. Each loads its implementation on first use, because every scenario script imports this module.
  */
 
+export type { ScriptResults } from '../loop/compare/results.ts';
+export type { OwnLoopSummary } from '../loop/results/own-loop-summary.ts';
+export type { ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 export type { Findings, RowResult } from '../runner/compare/findings.ts';
 export type { Verdict } from '../runner/compare/verdict.ts';
 export type { RunEvent } from '../runner/events/event-sink.ts';
 export type { PeerSummary, RunSummary } from '../runner/results/summary/summary.ts';
-export type { ScriptResults } from '../runner/script/compare/results.ts';
-export type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
-export type { Conditions, TrainerResults } from '../runner/trainer/compare/review.ts';
-export type { Summary } from '../runner/trainer/results/trainer-summary.ts';
-export { definePruner, defineQuantizer, defineStrategy } from '../scenarios/resolution/define-methods.ts';
-export { defineScenario, type ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
-export type { ModelSource } from '../scenarios/resolution/schema.ts';
-export type { ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
-export * as tf from '../scenarios/resolution/tensorflow.ts';
 export { topK } from '../src/codecs/top-k.ts';
 export type {
   PrunerDefinition,
@@ -28,11 +22,17 @@ export type {
   TensorContext,
 } from '../src/methods/definitions.ts';
 export { type Failure, type FailureCode, MurmurError } from '../src/support/errors.ts';
+export type { Conditions, TrainerResults } from '../trainer/compare/review.ts';
 export type { BackendName } from '../trainer/compute/compute.ts';
 export type { Evaluation } from '../trainer/inference/evaluate-path.ts';
 export { type LayerCalls, type Network, type NetworkNode, network } from '../trainer/models/network.ts';
 export { type TransformerShape, transformer } from '../trainer/models/transformer.ts';
 export type { DataShapes } from '../trainer/models/zoo.ts';
+export { definePruner, defineQuantizer, defineStrategy } from '../trainer/resolver/define-methods.ts';
+export { defineScenario, type ScenarioDefinition } from '../trainer/resolver/define-scenario.ts';
+export type { ModelSource } from '../trainer/resolver/schema.ts';
+export * as tf from '../trainer/resolver/tensorflow.ts';
+export type { Summary } from '../trainer/results/trainer-summary.ts';
 export { type ComparisonResult, compare, type ScriptComparisonResult } from './compare.ts';
 export type { CompareOptions } from './compare-options.ts';
 export { AbortError } from './errors.ts';

@@ -1,7 +1,7 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import * as z from 'zod';
 import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
-import { check } from '../scenarios/resolution/check.ts';
+import { check } from '../src/config/check.ts';
 import { MAX_PEERS } from '../src/config/swarm-config.ts';
 import { backendNames } from '../trainer/compute/compute.ts';
 

@@ -75,7 +75,7 @@ export interface RunningPeer {
 export async function startPeer(manifestFile: string, options: PeerOptions = {}): Promise<RunningPeer> {
   const { guardCallback } = await import('./support.ts');
   const { checkOptions, checkString } = await import('./options.ts');
-  const { preparePeers } = await import('../runner/trainer/prepare-peers.ts');
+  const { preparePeers } = await import('../trainer/run/prepare-peers.ts');
   checkString('manifestFile', manifestFile, 'pass the path of the manifest that plan() wrote');
   checkOptions('startPeer', options);
   const peers = await preparePeers(manifestFile, options);

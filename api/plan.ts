@@ -36,7 +36,7 @@ export interface Plan {
  */
 export async function plan(scenario: ScenarioSource, options: PlanOptions = {}): Promise<Plan> {
   const { checkOptions, scenarioOf } = await import('./support.ts');
-  const { writePlan } = await import('../runner/trainer/write-plan.ts');
+  const { writePlan } = await import('../trainer/run/write-plan.ts');
   checkOptions('plan', options);
   const notes: string[] = [];
   const files = { out: options.out ?? 'manifest.json', key: options.key, source: scenario };

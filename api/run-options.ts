@@ -1,6 +1,6 @@
 import type { RunEvent } from '../runner/events/event-sink.ts';
-import type { ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
 import type { BackendName } from '../trainer/compute/compute.ts';
+import type { ScenarioDefinition } from '../trainer/resolver/define-scenario.ts';
 
 /** A scenario definition, the name of a built-in scenario, or the path of a scenario script. */
 export type ScenarioSource = ScenarioDefinition | string;

@@ -1,6 +1,6 @@
-import type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
-import type { Summary } from '../runner/trainer/results/trainer-summary.ts';
-import type { ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
+import type { OwnLoopSummary } from '../loop/results/own-loop-summary.ts';
+import type { ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
+import type { Summary } from '../trainer/results/trainer-summary.ts';
 import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioSource } from './run-options.ts';
 
@@ -20,7 +20,7 @@ export async function run(
   const { checkOptions, guardCallback, libraryComponents, scenarioOf, withAbsoluteFiles } = await import(
     './support.ts'
   );
-  const { runScenario } = await import('../runner/trainer/run-scenario.ts');
+  const { runScenario } = await import('../trainer/run/run-scenario.ts');
   checkOptions('run', options);
   const { runCommand, scriptOf } = await import('./script.ts');
   const script = await scriptOf(scenario, options);

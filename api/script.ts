@@ -1,19 +1,19 @@
 /** What `run` and `compare` do with a scenario that has a command. */
 
-import { requireLogged } from '../runner/script/results/logged-target.ts';
-import type { OwnLoopSummary } from '../runner/script/results/own-loop-summary.ts';
-import { reportScript, runScript } from '../runner/script/run-script.ts';
-import { NO_OUTPUT, type ScriptComponents } from '../runner/script/script-run.ts';
-import { given } from '../runner/script/simulation/simulation-options.ts';
-import { loadScenario } from '../scenarios/resolution/load.ts';
-import { applyScriptOverrides } from '../scenarios/resolution/overrides.ts';
+import { requireLogged } from '../loop/results/logged-target.ts';
+import type { OwnLoopSummary } from '../loop/results/own-loop-summary.ts';
+import { reportScript, runScript } from '../loop/run/run-script.ts';
+import { NO_OUTPUT, type ScriptComponents } from '../loop/run/script-run.ts';
 import {
   besideScenario,
   hasCommand,
   resolveScriptScenario,
   type ScriptScenarioDefinition,
-} from '../scenarios/resolution/script-scenario.ts';
+} from '../loop/scenario/script-scenario.ts';
+import { given } from '../loop/simulator/simulation-options.ts';
 import { configError, MurmurError } from '../src/support/errors.ts';
+import { loadScenario } from '../trainer/resolver/load.ts';
+import { applyScriptOverrides } from '../trainer/resolver/overrides.ts';
 import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioOptions } from './run-options.ts';
 import { guardCallback } from './support.ts';

@@ -4,11 +4,11 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ProgressOutput } from '../runner/local/progress-output.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import type { Summary } from '../runner/trainer/results/trainer-summary.ts';
-import type { ScenarioComponents } from '../runner/trainer/run-scenario.ts';
 import { systemClock } from '../src/system/system-clock.ts';
+import type { Summary } from '../trainer/results/trainer-summary.ts';
+import type { ScenarioComponents } from '../trainer/run/run-scenario.ts';
 
-export { scenarioOf } from '../runner/trainer/scenario-of.ts';
+export { scenarioOf } from '../trainer/run/scenario-of.ts';
 export { checkOptions } from './options.ts';
 
 /** Returns the components for runs that print only to `progress`, if it is given. */

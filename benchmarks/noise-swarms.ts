@@ -1,5 +1,5 @@
-import { type SimulateOptions, simulate } from '../api/swarm/simulate.ts';
-import { type SimulateLoopOptions, simulateLoop } from '../api/swarm/simulate-loop.ts';
+import { type SimulateOptions, simulate } from '../api/learner/simulate.ts';
+import { type SimulateLoopOptions, simulateLoop } from '../loop/simulator/simulate-loop.ts';
 import type { PeerEvent, Progress } from '../peer/events/events.ts';
 import { seededRandom } from '../src/support/random.ts';
 

@@ -2,9 +2,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { drawSharedKey, formatSharedKey } from '../protocols/transports/libp2p/shared-key.ts';
-import { type PythonProcess, startTraining } from '../runner/trainer/compare/external/python.ts';
-import { PeerHosts } from '../runner/trainer/compare/peer-hosts.ts';
 import { systemClock } from '../src/system/system-clock.ts';
+import { type PythonProcess, startTraining } from '../trainer/compare/external/python.ts';
+import { PeerHosts } from '../trainer/compare/peer-hosts.ts';
 
 const SCRIPT = resolve('python/benchmarks/rivals.py');
 const PYTHON_PACKAGE = resolve('python/src');

@@ -1,9 +1,9 @@
 import { tmpdir } from 'node:os';
+import { modelLayoutOf } from '../loop/sidecar/model-layout.ts';
+import { sidecarConfigOf } from '../loop/sidecar/sidecar-config.ts';
 import { AccumulatorHost } from '../peer/accumulator/accumulator-host.ts';
 import { bytesOf, RegionWriter } from '../peer/accumulator/region.ts';
 import type { ArrivedFrame } from '../peer/accumulator/update-frames.ts';
-import { modelLayoutOf } from '../peer/sidecar/model-layout.ts';
-import { sidecarConfigOf } from '../peer/sidecar/sidecar-config.ts';
 import type { Collected } from '../peer/sync/collect-entries.ts';
 import { CHUNK_VALUES, createChunk, LoopWeights } from '../peer/sync/loop-weights.ts';
 import { LearningRule } from '../peer/sync/rule/learning-rule.ts';

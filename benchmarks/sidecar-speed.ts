@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { allowHeadroom, tuneGarbageCollection } from '../loop/process/garbage-collection.ts';
+import { startSidecarPool } from '../loop/process/sidecar-pool.ts';
 import type { ArrivedFrame } from '../peer/accumulator/update-frames.ts';
-import { allowHeadroom, tuneGarbageCollection } from '../runner/sidecar/garbage-collection.ts';
-import { startSidecarPool } from '../runner/sidecar/sidecar-pool.ts';
 import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { readCachedOutput } from './commands.ts';

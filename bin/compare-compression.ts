@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import { compareCompression } from '../runner/trainer/compare/compression.ts';
-import { requireSuited, suitedMethods } from '../runner/trainer/compare/compression-methods.ts';
-import { compressionTable } from '../runner/trainer/compare/compression-table.ts';
-import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { lookUpRegistered } from '../src/support/registered.ts';
 import { systemClock } from '../src/system/system-clock.ts';
+import { compareCompression } from '../trainer/compare/compression.ts';
+import { requireSuited, suitedMethods } from '../trainer/compare/compression-methods.ts';
+import { compressionTable } from '../trainer/compare/compression-table.ts';
+import { scenarioOf } from '../trainer/run/scenario-of.ts';
 import { exitStatus } from './exit-status.ts';
 import { collect } from './flags.ts';
 import { columns } from './output.ts';

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
+import { besideScenario } from '../loop/scenario/script-scenario.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import { type TrainerCompareOptions, trainerWorkload } from '../runner/trainer/compare/workload.ts';
-import { besideScenario } from '../scenarios/resolution/script-scenario.ts';
 import { systemClock } from '../src/system/system-clock.ts';
+import { type TrainerCompareOptions, trainerWorkload } from '../trainer/compare/workload.ts';
 import { type CompareFlags, compareAndPrint, compareScript, takesComparison } from './comparison.ts';
 import { parseJobs } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';

@@ -1,5 +1,7 @@
 import { Command, Option } from 'commander';
 import { split } from 'shlex';
+import { OWN_STRATEGY, type ScriptCompareOptions, scriptWorkload } from '../loop/compare/workload.ts';
+import type { ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
 import { runComparison } from '../runner/compare/compare.ts';
 import type { ComparedWorkload, Run } from '../runner/compare/comparison.ts';
 import { tableOf } from '../runner/compare/findings.ts';
@@ -7,8 +9,6 @@ import { DEFAULT_MINUTES } from '../runner/compare/more-seeds.ts';
 import { MAX_SEEDS } from '../runner/compare/remedies.ts';
 import { type Section, sweepsOf, sweepTable } from '../runner/compare/sweep.ts';
 import type { ProgressOutput } from '../runner/local/progress-output.ts';
-import { OWN_STRATEGY, type ScriptCompareOptions, scriptWorkload } from '../runner/script/compare/workload.ts';
-import type { ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
 import { configError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
 import { exitStatus } from './exit-status.ts';

@@ -1,6 +1,4 @@
 import { Command } from 'commander';
-import { resolveScenario, type ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
-import { applyOverrides, parseOverride } from '../scenarios/resolution/overrides.ts';
 import { storedDataKind } from '../src/config/former-names.ts';
 import { formatCount, formatList, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
@@ -9,6 +7,8 @@ import { nodeDisk } from '../src/system/disk.ts';
 import { type DataSourceName, dataSourceOf } from '../trainer/data/data-sources.ts';
 import { type Dataset, sampleSize } from '../trainer/data/dataset.ts';
 import { firstReadable, kindsAt, loadDataset } from '../trainer/data/load.ts';
+import { resolveScenario, type ScenarioDefinition } from '../trainer/resolver/define-scenario.ts';
+import { applyOverrides, parseOverride } from '../trainer/resolver/overrides.ts';
 import type { TaskName } from '../trainer/tasks/task.ts';
 import { type Overview, overviewOf } from './data/overview.ts';
 import { collect } from './flags.ts';

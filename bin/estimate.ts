@@ -1,4 +1,5 @@
 import { Command, Option } from 'commander';
+import { estimateLoop, type SwarmAdvice, worthwhileSwarm } from '../loop/process/estimate-loop.ts';
 import {
   describeEstimate,
   isSidecarTooSlow,
@@ -6,7 +7,6 @@ import {
   SIDECAR_TOO_SLOW_MESSAGE,
   TOO_SLOW_MESSAGE,
 } from '../peer/planner/estimate.ts';
-import { estimateLoop, type SwarmAdvice, worthwhileSwarm } from '../runner/sidecar/estimate-loop.ts';
 import { formatBytes } from '../src/support/format.ts';
 import { BYTES_PER_MBIT } from '../src/support/units.ts';
 import { parseCores, parseMaxSteps, parseParameters, parseStepTime, parseSwarmPeers, parseUplink } from './flags.ts';

@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
-import { type SimulationFlags, withSimulationFlags } from '../runner/script/simulation/simulation-options.ts';
-import type { LoggedTarget } from '../scenarios/resolution/script-scenario.ts';
+import type { LoggedTarget } from '../loop/scenario/script-scenario.ts';
+import { type SimulationFlags, withSimulationFlags } from '../loop/simulator/simulation-options.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { parseBudget, parsePeers, parseSeed, parseStepTime, parseUplink } from './flags.ts';
 import { targetOption } from './report.ts';

@@ -5,10 +5,10 @@ import type { ReportedRun } from '../runner/results/report-run.ts';
 import { isPartial, representativePeers } from '../runner/results/summary/summary.ts';
 import type { SummaryLine } from '../runner/results/summary/summary-line.ts';
 import { finalLines } from '../runner/results/summary/summary-lines.ts';
-import type { PreparedPeers } from '../runner/trainer/prepare-peers.ts';
 import { type FailureCode, isFailure } from '../src/support/errors.ts';
 import { printable, writeStyled } from '../src/support/printable.ts';
 import type { Manifest } from '../trainer/manifest.ts';
+import type { PreparedPeers } from '../trainer/run/prepare-peers.ts';
 import { printNotice } from './output.ts';
 
 /** The exit statuses of all commands. */

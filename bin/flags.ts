@@ -1,9 +1,9 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import type { Command } from 'commander';
 import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
-import { MAX_TRIALS } from '../runner/trainer/compare/exchange-trials.ts';
 import { MAX_PEERS } from '../src/config/swarm-config.ts';
 import { configError, MurmurError } from '../src/support/errors.ts';
+import { MAX_TRIALS } from '../trainer/compare/exchange-trials.ts';
 import { type BackendName, backendNames } from '../trainer/compute/compute.ts';
 
 function wrong(field: string, expected: string, text: string, hint: string): MurmurError {

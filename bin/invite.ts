@@ -3,11 +3,11 @@ import { Command } from 'commander';
 import { MAX_NAMED_RELAYS } from '../protocols/transports/libp2p/relay/constants.ts';
 import { formatInvitation, MAX_INVITED_ADDRESSES } from '../runner/keys/invitation.ts';
 import { readGivenKey, userKeyFile } from '../runner/keys/run-key.ts';
-import { readManifest } from '../runner/trainer/manifest-file.ts';
 import { manifestDigest } from '../src/config/run-identity.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { PRIVATE_FILE_MODE } from '../src/system/private-files.ts';
 import { systemClock } from '../src/system/system-clock.ts';
+import { readManifest } from '../trainer/run/manifest-file.ts';
 import { collectAddresses, parseExpiry, parsePeers } from './flags.ts';
 
 interface InviteFlags {

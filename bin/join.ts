@@ -8,13 +8,13 @@ import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
 import { allowedPeers } from '../runner/keys/allowed-peers.ts';
 import { INVITATION_VARIABLE, readInvitation } from '../runner/keys/invitation.ts';
 import { readKeyFile } from '../runner/keys/key-file.ts';
-import { fetchRun } from '../runner/trainer/fetch-run.ts';
-import type { DataChoices } from '../runner/trainer/local-data.ts';
-import { withCodeOfScenario } from '../runner/trainer/methods-file.ts';
-import { prepareRun } from '../runner/trainer/prepare-peers.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { rejectOnAbort } from '../src/support/linked-abort.ts';
 import { nodeDisk } from '../src/system/disk.ts';
+import { fetchRun } from '../trainer/run/fetch-run.ts';
+import type { DataChoices } from '../trainer/run/local-data.ts';
+import { withCodeOfScenario } from '../trainer/run/methods-file.ts';
+import { prepareRun } from '../trainer/run/prepare-peers.ts';
 import { printNotice } from './output.ts';
 import { type PeerFlags, runPeerProcess, settingsOf, takesPeerFlags } from './peer-process.ts';
 

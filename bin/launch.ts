@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
-import { launchedTrainer, type TrainerLaunchOptions } from '../runner/trainer/launched-trainer.ts';
-import { readRunnableManifest } from '../runner/trainer/methods-file.ts';
-import { scenarioOf } from '../runner/trainer/scenario-of.ts';
-import { planRun } from '../runner/trainer/write-plan.ts';
-import { builtInNames } from '../scenarios/resolution/load.ts';
 import type { Manifest } from '../trainer/manifest.ts';
+import { builtInNames } from '../trainer/resolver/load.ts';
+import { launchedTrainer, type TrainerLaunchOptions } from '../trainer/run/launched-trainer.ts';
+import { readRunnableManifest } from '../trainer/run/methods-file.ts';
+import { scenarioOf } from '../trainer/run/scenario-of.ts';
+import { planRun } from '../trainer/run/write-plan.ts';
 import { type HostFlags, readHostFlags, readWhole, refuseLineBreaks, takesHosts } from './launch/flags.ts';
 import { copiedFiles, launch, launchScript } from './launch/start.ts';
 import { printNotice } from './output.ts';

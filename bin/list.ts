@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import { resolveScenario } from '../scenarios/resolution/define-scenario.ts';
-import { builtInNames, builtInSources, loadScenario } from '../scenarios/resolution/load.ts';
+import { resolveScenario } from '../trainer/resolver/define-scenario.ts';
+import { builtInNames, builtInSources, loadScenario } from '../trainer/resolver/load.ts';
 
 export const listCommand = new Command('list').description('list the built-in scenarios').action(async () => {
   const names = await builtInNames();

@@ -43,7 +43,7 @@ async function argumentsToCome(): Promise<readonly string[]> {
   const { prepareLearnerThread } = await import('../trainer/learner/threads/learner-threads.ts');
   prepareLearnerThread();
   await import('./peer.ts');
-  await import('../runner/trainer/run-peers.ts');
+  await import('../trainer/run/run-peers.ts');
   await import('../protocols/transports/libp2p/network.ts');
   const [{ args, variables }] = await message;
   Object.assign(process.env, variables);

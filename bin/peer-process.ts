@@ -2,8 +2,8 @@ import { type Command, Option } from 'commander';
 import type { PeerEvent } from '../peer/events/events.ts';
 import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
 import { type HttpAddress, parseHttpAddress } from '../runner/results/http-server.ts';
-import { peerFiles, peerResultLines, peerSinks } from '../runner/trainer/peer-output.ts';
-import type { PeerSettings, PreparedPeers } from '../runner/trainer/prepare-peers.ts';
+import { peerFiles, peerResultLines, peerSinks } from '../trainer/run/peer-output.ts';
+import type { PeerSettings, PreparedPeers } from '../trainer/run/prepare-peers.ts';
 import { exitStatus, printLines, statusOfPeers } from './exit-status.ts';
 import {
   backendHelp,

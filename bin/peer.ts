@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { preparePeers } from '../runner/trainer/prepare-peers.ts';
+import { preparePeers } from '../trainer/run/prepare-peers.ts';
 import { type PeerFlags, runPeerProcess, settingsOf, takesPeerFlags } from './peer-process.ts';
 
 export const peerCommand = takesPeerFlags(

@@ -1,9 +1,9 @@
 import { basename, resolve } from 'node:path';
 import { Command } from 'commander';
-import { scenarioOf } from '../runner/trainer/scenario-of.ts';
-import { writePlan } from '../runner/trainer/write-plan.ts';
 import { formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import { scenarioOf } from '../trainer/run/scenario-of.ts';
+import { writePlan } from '../trainer/run/write-plan.ts';
 import { printNotice } from './output.ts';
 import { type ScenarioFlags, takesScenario } from './scenario-flags.ts';
 

@@ -1,13 +1,13 @@
 /** `murmur run FOLDER`. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { readStoredScript, SCENARIO_FILE } from '../loop/run/stored-script.ts';
 import { compareRepetition } from '../runner/local/run-inputs.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import { readStoredScript, SCENARIO_FILE } from '../runner/script/stored-script.ts';
-import { runPrepared } from '../runner/trainer/run-scenario.ts';
-import { MANIFEST_FILE, readStoredRun } from '../runner/trainer/stored-run.ts';
 import { configError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
+import { runPrepared } from '../trainer/run/run-scenario.ts';
+import { MANIFEST_FILE, readStoredRun } from '../trainer/run/stored-run.ts';
 import { exitStatus } from './exit-status.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { printNotice } from './output.ts';

@@ -1,11 +1,11 @@
 import { Command, Option } from 'commander';
+import { directionWarning, parseLoggedTarget } from '../loop/results/logged-target.ts';
+import { scriptWorkload } from '../loop/results/script-workload.ts';
+import type { LoggedTarget } from '../loop/scenario/script-scenario.ts';
 import { reportLogs } from '../runner/results/report-run.ts';
 import type { Workload } from '../runner/results/workload.ts';
-import { directionWarning, parseLoggedTarget } from '../runner/script/results/logged-target.ts';
-import { scriptWorkload } from '../runner/script/results/script-workload.ts';
-import { readManifest } from '../runner/trainer/manifest-file.ts';
-import { trainerWorkload } from '../runner/trainer/results/trainer-workload.ts';
-import type { LoggedTarget } from '../scenarios/resolution/script-scenario.ts';
+import { trainerWorkload } from '../trainer/results/trainer-workload.ts';
+import { readManifest } from '../trainer/run/manifest-file.ts';
 import { printReport } from './exit-status.ts';
 import { printNotice } from './output.ts';
 

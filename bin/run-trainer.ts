@@ -1,8 +1,8 @@
 import type { PeerCommand } from '../runner/local/prepared-process.ts';
-import { listPeers } from '../runner/trainer/local-swarm.ts';
-import type { ScenarioComponents, ScenarioOutcome } from '../runner/trainer/run-scenario.ts';
-import { TrainerThreadPool } from '../runner/trainer/simulator/thread-pool.ts';
 import { systemClock } from '../src/system/system-clock.ts';
+import { listPeers } from '../trainer/run/local-swarm.ts';
+import type { ScenarioComponents, ScenarioOutcome } from '../trainer/run/run-scenario.ts';
+import { TrainerThreadPool } from '../trainer/simulator/thread-pool.ts';
 import { exitStatus, printError, printSummary } from './exit-status.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 

@@ -1,13 +1,13 @@
 import { Command } from 'commander';
+import { besideScenario, type ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
+import { given } from '../loop/simulator/simulation-options.ts';
 import { statsOf } from '../runner/local/file-stamps.ts';
 import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import { given } from '../runner/script/simulation/simulation-options.ts';
-import { scenarioOf } from '../runner/trainer/scenario-of.ts';
-import { DATA_ONLY_SCENARIO } from '../scenarios/resolution/data-defaults.ts';
-import type { ScenarioDefinition } from '../scenarios/resolution/define-scenario.ts';
-import { builtInNames } from '../scenarios/resolution/load.ts';
-import { besideScenario, type ScriptScenarioDefinition } from '../scenarios/resolution/script-scenario.ts';
+import { DATA_ONLY_SCENARIO } from '../trainer/resolver/data-defaults.ts';
+import type { ScenarioDefinition } from '../trainer/resolver/define-scenario.ts';
+import { builtInNames } from '../trainer/resolver/load.ts';
+import { scenarioOf } from '../trainer/run/scenario-of.ts';
 import { parseProcesses } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { runAndPrint } from './run-trainer.ts';
@@ -88,7 +88,7 @@ async function runWith(
     if (needsLargeHeap(scenario.peers)) return runInLargeHeap();
   }
   // Imported lazily to keep `murmur --help` fast.
-  const { runScenario } = await import('../runner/trainer/run-scenario.ts');
+  const { runScenario } = await import('../trainer/run/run-scenario.ts');
   const paths = { out: flags.out, working: process.cwd() };
   return (await runAndPrint(peerCommand, flags.json === true, (each) => runScenario(each, scenario, paths))).status;
 }

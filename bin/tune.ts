@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import type { ComparedRun } from '../runner/trainer/compare/compared-run.ts';
-import type { ExchangeTrial } from '../runner/trainer/compare/exchange-trials.ts';
-import { scenarioOf } from '../runner/trainer/scenario-of.ts';
 import { formatBytes, formatScore, formatSeconds } from '../src/support/format.ts';
 import { systemClock } from '../src/system/system-clock.ts';
+import type { ComparedRun } from '../trainer/compare/compared-run.ts';
+import type { ExchangeTrial } from '../trainer/compare/exchange-trials.ts';
+import { scenarioOf } from '../trainer/run/scenario-of.ts';
 import { exitStatus } from './exit-status.ts';
 import { parseTrials } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
@@ -33,8 +33,8 @@ async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   const scenario = await scenarioOf(named, { ...flags, mode: 'simulated' });
   if (needsLargeHeap(scenario.peers)) return runInLargeHeap();
   const signals = stopOnSignalsOrParentExit();
-  const { tuneExchange } = await import('../runner/trainer/compare/tune-exchange.ts');
-  const { isFaster } = await import('../runner/trainer/compare/exchange-trials.ts');
+  const { tuneExchange } = await import('../trainer/compare/tune-exchange.ts');
+  const { isFaster } = await import('../trainer/compare/exchange-trials.ts');
   const output = flags.json ? process.stderr : process.stdout;
   const folder = join(flags.out, `tune-${scenario.name}`);
   try {

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
 import type { FollowedRun } from '../runner/results/watch/followed-run.ts';
-import { MAX_MANIFEST_BYTES } from '../runner/trainer/manifest-file.ts';
 import { printable } from '../src/support/printable.ts';
 import { systemClock } from '../src/system/system-clock.ts';
+import { MAX_MANIFEST_BYTES } from '../trainer/run/manifest-file.ts';
 import { parseWatchPort } from './flags.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
@@ -30,9 +30,7 @@ export const watchCommand = new Command('watch')
 async function watch(what: string | undefined, port: number, signal: AbortSignal): Promise<void> {
   // Imported lazily, because the charting library is slow to load.
   const { servePage } = await import('../runner/results/watch/page-server.ts');
-  const { followFile, newestRun, peerEventStream, runAt, runOfHeader } = await import(
-    '../runner/workloads/watched-runs.ts'
-  );
+  const { followFile, newestRun, peerEventStream, runAt, runOfHeader } = await import('./workloads/watched-runs.ts');
   const show = async (run: FollowedRun) => {
     const url = await servePage(run, systemClock, port);
     process.stdout.write(`watching ${printable(run.name)} at ${url}; press Ctrl-C to stop\n`);

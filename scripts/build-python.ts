@@ -21,7 +21,7 @@ export const optionalAddon: Plugin = {
   },
 };
 
-const SOURCE_FOLDERS = ['api', 'bin', 'peer', 'protocols', 'runner', 'scenarios', 'src', 'trainer'];
+const SOURCE_FOLDERS = ['api', 'bin', 'loop', 'peer', 'protocols', 'runner', 'scenarios', 'src', 'trainer'];
 
 /** See `BUILD` in src/version.ts. */
 export function buildConstants(): Record<string, string> {
@@ -62,9 +62,9 @@ export async function bundleForPython(): Promise<void> {
     build({
       ...BUNDLE_OPTIONS,
       entryPoints: {
-        sidecar: 'runner/sidecar/sidecar-process.ts',
-        'pool-worker': 'runner/sidecar/pool-worker.ts',
-        'model-file': 'runner/sidecar/model-file-process.ts',
+        sidecar: 'loop/process/sidecar-process.ts',
+        'pool-worker': 'loop/process/pool-worker.ts',
+        'model-file': 'loop/process/model-file-process.ts',
         agent: 'runner/ssh/agent/main.ts',
         murmur: 'bin/murmur-for-python.ts',
       },
@@ -78,7 +78,7 @@ export async function bundleForPython(): Promise<void> {
     }),
     build({
       ...BUNDLE_OPTIONS,
-      entryPoints: [`runner/sidecar/${SERVE_CLIENT}.ts`],
+      entryPoints: [`loop/process/${SERVE_CLIENT}.ts`],
       format: 'cjs',
       outExtension: { '.js': '.cjs' },
       plugins: [optionalAddon],

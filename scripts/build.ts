@@ -30,16 +30,16 @@ const entries = [
   'trainer/learner/threads/learner-threads.ts',
   'trainer/learner/threads/start-thread.ts',
   'trainer/compute/probe-process.ts',
-  'runner/sidecar/sidecar-process.ts',
-  'runner/sidecar/pool-worker.ts',
+  'loop/process/sidecar-process.ts',
+  'loop/process/pool-worker.ts',
   'api/index.ts',
   'api/swarm.ts',
   'test/campaign/main.ts',
   'test/soak/main.ts',
   'test/soak/soak-loop.ts',
-  'runner/trainer/simulator/remote-trainers.ts',
-  'runner/trainer/simulator/start-thread.ts',
-  'runner/trainer/compare/start-thread.ts',
+  'trainer/simulator/remote-trainers.ts',
+  'trainer/simulator/start-thread.ts',
+  'trainer/compare/start-thread.ts',
   ...readdirSync('scenarios').flatMap((name) => (name.endsWith('.ts') ? `scenarios/${name}` : [])),
 ];
 
@@ -193,7 +193,7 @@ for (const { path, text } of outputFiles) {
 }
 cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true });
 for (const addon of SIMD_ADDONS) cpSync(addon, join(made, addon));
-const external = 'runner/trainer/compare/external';
+const external = 'trainer/compare/external';
 cpSync(`${external}/train.py`, join(made, external, 'train.py'));
 const copied = copyPackages(made).map(packageIn);
 writeFileSync(join(made, NOTICES_FILE), noticesOf([...bundledPackages(metafile), ...copied]));

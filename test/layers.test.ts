@@ -44,10 +44,10 @@ const entries = (path: string) =>
   [
     'bin/murmur.ts',
     'bin/murmur-for-python.ts',
-    'runner/sidecar/pool-worker.ts',
-    'runner/sidecar/serve-client.ts',
+    'loop/process/pool-worker.ts',
+    'loop/process/serve-client.ts',
     'runner/ssh/agent/main.ts',
-    'runner/sidecar/model-file-process.ts',
+    'loop/process/model-file-process.ts',
     'api/index.ts',
     'api/swarm.ts',
   ].includes(path) || dirname(path) === 'scenarios';
@@ -138,9 +138,9 @@ describe('layers', () => {
 
   test.each([
     'peer/engine/engine.ts',
-    'runner/sidecar/sidecar-process.ts',
-    'runner/sidecar/pool-worker.ts',
-    'runner/sidecar/model-file-process.ts',
+    'loop/process/sidecar-process.ts',
+    'loop/process/pool-worker.ts',
+    'loop/process/model-file-process.ts',
     'api/swarm.ts',
   ])('keep the built-in trainer and TensorFlow.js out of %s, even as types', (entry) => {
     const byPath = new Map(sources.map((source) => [source.path, source]));

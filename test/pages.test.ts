@@ -13,6 +13,7 @@ const folders = [
   'docs',
   'deploy',
   'bin',
+  'loop',
   'peer',
   'trainer',
   'protocols',
@@ -114,9 +115,9 @@ test('every scenario script on a page resolves to a manifest', { tags: 'slow' },
     await writeFile(join(folder, 'wine.csv'), table);
     const module = (path: string) => JSON.stringify(join(checkout, path));
     const program = `
-      const { loadScenario } = await import(${module('scenarios/resolution/load.ts')});
-      const { resolveScenario } = await import(${module('scenarios/resolution/define-scenario.ts')});
-      const { manifestOf } = await import(${module('scenarios/resolution/manifest.ts')});
+      const { loadScenario } = await import(${module('trainer/resolver/load.ts')});
+      const { resolveScenario } = await import(${module('trainer/resolver/define-scenario.ts')});
+      const { manifestOf } = await import(${module('trainer/resolver/manifest.ts')});
       for (let index = 0; index < ${scripts.length}; index++) {
         const definition = await loadScenario(index + '.ts');
         // A scenario with a command has no manifest, and loading has validated it.

@@ -2,14 +2,14 @@ import { layers, sequential } from '@tensorflow/tfjs-layers';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { LinkSettings } from '../../protocols/transports/simulated/link-settings.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { runVirtualSwarm } from '../../test/support/trainer-swarm.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
 
 /** One simulated run: a 784-32-10 model on digits, batch size 16, and four peers that take 20 ms per step. */
 export interface Cell {

@@ -1,5 +1,3 @@
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
@@ -7,6 +5,8 @@ import { runVirtualSwarm } from '../../test/support/trainer-swarm.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { loadDataset } from '../../trainer/data/load.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
 
 /**
  * One run of the lookahead study: a 784-100-10 model on MNIST, batch size 32, density 1%, and the learning rate divided

@@ -5,9 +5,6 @@ import { strategies } from '../../peer/strategies/registry.ts';
 import type { PinnedStrategy } from '../../peer/strategies/strategy.ts';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
-import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluation.ts';
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { signMagnitudeCodec } from '../../src/codecs/sign-magnitude.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
@@ -16,6 +13,9 @@ import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compu
 import { loadDataset } from '../../trainer/data/load.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
+import { shareEvaluations } from '../../trainer/simulator/shared-evaluation.ts';
 
 /** How a malicious peer transforms each value of its honest update. */
 export const attacks = {

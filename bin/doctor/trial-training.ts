@@ -2,8 +2,6 @@ import type { LearnerSetup, LocalRound } from '../../peer/learner/learner.ts';
 import { LearnerRunner, type StepsResult } from '../../peer/learner/learner-runner.ts';
 import type { WeightChanges } from '../../peer/learner/weight-store.ts';
 import type { LowRankFactors } from '../../protocols/variates/messages.ts';
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { addScaled, writeFloats } from '../../src/kernels/elementwise.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
@@ -16,6 +14,8 @@ import { evaluationSamples } from '../../trainer/data/sampling/evaluation-sample
 import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { type ModelSpec, modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
 import { taskOf } from '../../trainer/tasks/tasks.ts';
 
 const SAMPLES = 64;

@@ -8,11 +8,11 @@ import { describeLost, isFetched } from '../../runner/ssh/collect.ts';
 import { describeFullDisk, type FollowedHost } from '../../runner/ssh/followed-host.ts';
 import { latestLaunch } from '../../runner/ssh/launch-record.ts';
 import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
-import { openLaunch } from '../../runner/workloads/open-launch.ts';
 import { formatCount, formatList } from '../../src/support/format.ts';
 import { exitStatus } from '../exit-status.ts';
 import { columns, printNotice } from '../output.ts';
 import { stopOnSignals } from '../stop-on-signals.ts';
+import { openLaunch } from '../workloads/open-launch.ts';
 import { concludeLaunch, recordedFailures } from './conclude.ts';
 import { showing } from './showing.ts';
 

@@ -1,21 +1,21 @@
 import { Command } from 'commander';
 import { quote } from 'shlex';
-import { launchedScript } from '../../runner/script/launched-script.ts';
-import { REMIND_AFTER_MS } from '../../runner/script/script-run.ts';
-import { given } from '../../runner/script/simulation/simulation-options.ts';
+import { launchedScript } from '../../loop/run/launched-script.ts';
+import { REMIND_AFTER_MS } from '../../loop/run/script-run.ts';
+import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../loop/scenario/script-scenario.ts';
+import { given } from '../../loop/simulator/simulation-options.ts';
 import { packArchive } from '../../runner/ssh/agent/archive.ts';
 import { readLaunchRecord } from '../../runner/ssh/launch-record.ts';
 import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
 import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import { Launcher, type LaunchInit } from '../../runner/ssh/launcher.ts';
 import { type WorkingCopy, workingCopyOf } from '../../runner/ssh/uploads.ts';
-import { openLaunch, openWorkload } from '../../runner/workloads/open-launch.ts';
-import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/resolution/script-scenario.ts';
 import { formatBytes, formatQuantity } from '../../src/support/format.ts';
 import { waitUntil } from '../../src/support/notifier.ts';
 import { exitStatus } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
 import { stopOnSignals } from '../stop-on-signals.ts';
+import { openLaunch, openWorkload } from '../workloads/open-launch.ts';
 import { concludeLaunch } from './conclude.ts';
 import {
   type HostFlags,

@@ -1,7 +1,7 @@
+import { reportScript, runScript } from '../../loop/run/run-script.ts';
+import type { ScriptComponents } from '../../loop/run/script-run.ts';
+import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../loop/scenario/script-scenario.ts';
 import { INTERRUPTED } from '../../runner/results/workload.ts';
-import { reportScript, runScript } from '../../runner/script/run-script.ts';
-import type { ScriptComponents } from '../../runner/script/script-run.ts';
-import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../scenarios/resolution/script-scenario.ts';
 import { exitStatus, printReport } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
 import { stopOnSignals } from '../stop-on-signals.ts';

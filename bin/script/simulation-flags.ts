@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { CODINGS } from '../../scenarios/resolution/simulation.ts';
+import { CODINGS } from '../../src/config/simulation.ts';
 import { parseHangTimeout, parseLatency } from '../flags.ts';
 
 /** Adds the flags that `exec` and `compare` share. */

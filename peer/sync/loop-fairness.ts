@@ -1,7 +1,5 @@
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { lerp } from '../../src/support/lerp.ts';
-import { fairWeight, MAX_WEIGHT } from '../accumulator/fair-weight.ts';
-import { ShardConflict } from '../accumulator/shard-conflict.ts';
 import type { StepScaling } from '../accumulator/step-scaling.ts';
 import { isFinishing } from '../engine/completion.ts';
 import type { SwarmNode } from '../engine/swarm-node.ts';
@@ -12,6 +10,8 @@ import { missingUpdates } from './closing/arrivals.ts';
 import type { ConflictBoard } from './conflict-board.ts';
 import { isPrivate } from './replica-schedule.ts';
 import { LINEAR_PEERS } from './rule/factors.ts';
+import { fairWeight, MAX_WEIGHT } from './rule/fair-weight.ts';
+import { ShardConflict } from './rule/shard-conflict.ts';
 import type { ControlVariates } from './variates/control-variates.ts';
 
 /**

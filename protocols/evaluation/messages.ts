@@ -5,7 +5,7 @@ import { packTuple } from '../flat-tuple.ts';
 import { MAX_GOSSIP_BYTES } from '../network.ts';
 import { countField, decodeTuple, hexField, listField, originField, vectorField } from '../tuples.ts';
 
-/** The gossip topic on which peers evaluate together. See peer/sidecar/evaluation/README.md. */
+/** The gossip topic on which peers evaluate together. See loop/sidecar/evaluation/README.md. */
 export const evaluationTopic = (manifestDigest: string): string =>
   `/murmuration/evaluation/1/${manifestDigest.slice(0, 16)}`;
 /** These limits keep a message within the size of a gossip message, and its names within those of a log. */

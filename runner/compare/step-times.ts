@@ -1,4 +1,4 @@
-import type { Simulation } from '../../scenarios/resolution/simulation.ts';
+import type { Simulation } from '../../src/config/simulation.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 
 /** The time that every simulated machine takes for one gradient step. */

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { START_FILE } from '../../scenarios/resolution/manifest.ts';
 import { backUpFile, hashOf, hashOfFile } from '../../src/system/backup.ts';
 import { type FileContent, requireReplaceable, saveFiles, writeFailure } from '../../src/system/save-files.ts';
+import { START_FILE } from '../../trainer/resolver/manifest.ts';
 
 const OUT = '--out';
 

@@ -1,9 +1,9 @@
+import { referenceCosts } from '../../loop/process/estimate-loop.ts';
+import type { Activity } from '../../loop/sidecar/sidecar.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { sidecarPassMs } from '../../peer/planner/time-to-result.ts';
-import type { Activity } from '../../peer/sidecar/sidecar.ts';
-import type { Coding } from '../../scenarios/resolution/simulation.ts';
+import type { Coding } from '../../src/config/simulation.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
-import { referenceCosts } from '../sidecar/estimate-loop.ts';
 
 export type SyncActivity = Pick<Activity, 'estimate' | 'peersInReach'>;
 

@@ -1,6 +1,6 @@
 import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
-import type { Simulation } from '../../scenarios/resolution/simulation.ts';
+import type { Simulation } from '../../src/config/simulation.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { virtualLinks } from './virtual-links.ts';
 import { peerName, type VirtualPeer } from './virtual-peer.ts';

@@ -1,13 +1,13 @@
+import { referenceCosts } from '../../loop/process/estimate-loop.ts';
 import type { SendCall } from '../../peer/learner/learner-calls.ts';
 import type { StepsRequest, StepsResult } from '../../peer/learner/learner-runner.ts';
 import { streamCodingCost } from '../../peer/planner/round-plan.ts';
 import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import { isSynchronous } from '../../peer/strategies/strategy.ts';
-import type { Coding } from '../../scenarios/resolution/simulation.ts';
+import type { Coding } from '../../src/config/simulation.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
-import { referenceCosts } from '../sidecar/estimate-loop.ts';
 import type { CodingTime, SyncActivity } from './coding-time.ts';
 
 /** The approximate size of a top-k entry, with its position. */

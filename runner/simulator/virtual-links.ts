@@ -1,5 +1,5 @@
 import type { BandwidthSettings, Links, PathSettings } from '../../protocols/transports/simulated/link-settings.ts';
-import type { Simulation } from '../../scenarios/resolution/simulation.ts';
+import type { Simulation } from '../../src/config/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { peerIndex } from './virtual-peer.ts';

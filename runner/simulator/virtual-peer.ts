@@ -11,7 +11,7 @@ import type { decodeStatus } from '../../protocols/status/messages.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
 import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { UpdateReader } from '../../protocols/updates/update-reader.ts';
-import type { Coding } from '../../scenarios/resolution/simulation.ts';
+import type { Coding } from '../../src/config/simulation.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';

@@ -4,7 +4,7 @@ import { decodeStatus, type Status } from '../../protocols/status/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
-import { type Coding, START_MS } from '../../scenarios/resolution/simulation.ts';
+import { type Coding, START_MS } from '../../src/config/simulation.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';

@@ -2,8 +2,8 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { BufferFile, fileStorage } from '../../api/swarm/buffer-file.ts';
-import { listTensors } from '../../api/swarm/loop-tensors.ts';
+import { BufferFile, fileStorage } from '../../loop/client/buffer-file.ts';
+import { listTensors } from '../../loop/client/loop-tensors.ts';
 
 test('buffers are restored with the checkpoint that they belong to, and only then', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'buffers-'));

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AbortError, compare, loadModel, type Model, MurmurError, plan, run, startPeer } from '../../api/index.ts';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { murmur } from '../bin/murmur.ts';
 
 const exec = promisify(execFile);

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import * as tf from '@tensorflow/tfjs-core';
 import { initializers, layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, onTestFinished, test } from 'vitest';
-import { BufferFile, fileStorage } from '../../api/swarm/buffer-file.ts';
-import { listTensors } from '../../api/swarm/loop-tensors.ts';
+import { BufferFile, fileStorage } from '../../loop/client/buffer-file.ts';
+import { listTensors } from '../../loop/client/loop-tensors.ts';
 import { useCpuBackend } from '../support/cpu-backend.ts';
 
 await useCpuBackend();

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { answersOf, api, compressionOf, largestDifference, ScenarioRuns, STILL } from './scenario-runs.ts';
 
 const runs = new ScenarioRuns();

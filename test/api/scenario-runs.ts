@@ -4,11 +4,11 @@ import { dirname, join } from 'node:path';
 import { encode } from 'fast-png';
 import { afterAll } from 'vitest';
 import type * as Api from '../../api/index.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { parametersOf } from '../../trainer/formats/mur/container.ts';
 import { openContainer } from '../../trainer/machine/container-file.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 
 /** The built package, because simulations start their threads from it. */
 export const api: typeof Api = await import(new URL('../../dist/api/index.js', import.meta.url).href);

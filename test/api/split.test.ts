@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { splitArray, splitAsyncStream, splitStream } from '../../api/swarm/split.ts';
+import { splitArray, splitAsyncStream, splitStream } from '../../loop/client/split.ts';
 
 const items = Array.from({ length: 50 }, (_, index) => index);
 const places = [0, 1, 2].map((shard) => ({ shard, peers: 3 }));

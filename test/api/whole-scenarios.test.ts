@@ -6,9 +6,9 @@ import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
 import { escapeHtml } from '../../runner/results/report/page.ts';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
-import type { Simulation } from '../../scenarios/resolution/simulation.ts';
+import type { Simulation } from '../../src/config/simulation.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { printedLines } from '../runner/results/summary/printed-lines.ts';
 import { api, ScenarioRuns } from './scenario-runs.ts';
 

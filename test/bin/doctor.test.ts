@@ -5,9 +5,9 @@ import type { Finding } from '../../bin/doctor/finding.ts';
 import { machineFindings } from '../../bin/doctor/machine.ts';
 import { peerFindings } from '../../bin/doctor/peers.ts';
 import { readRunKey } from '../../runner/keys/run-key.ts';
-import { readManifest } from '../../runner/trainer/manifest-file.ts';
 import { withBuild } from '../../src/kernels/workspace.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
+import { readManifest } from '../../trainer/run/manifest-file.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { testManifest } from '../support/manifest.ts';
 

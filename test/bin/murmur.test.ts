@@ -5,10 +5,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import * as cli from '../../bin/commands.ts';
 import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
-import { MAX_MANIFEST_BYTES } from '../../runner/trainer/manifest-file.ts';
-import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { resolveScenario } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
+import { MAX_MANIFEST_BYTES } from '../../trainer/run/manifest-file.ts';
 import { murmur } from './murmur.ts';
 
 let folder: string;

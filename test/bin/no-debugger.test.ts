@@ -28,8 +28,8 @@ test('a debugger that a signal has opened during startup ends the process', asyn
 test.each([
   'bin/murmur.ts',
   'bin/murmur-for-python.ts',
-  'runner/sidecar/sidecar-process.ts',
-  'runner/sidecar/model-file-process.ts',
+  'loop/process/sidecar-process.ts',
+  'loop/process/model-file-process.ts',
   'runner/ssh/agent/main.ts',
 ])('%s turns the debugger off first', (entry) => {
   expect(/^import .*/m.exec(readFileSync(pathOf(entry), 'utf8'))![0]).toContain('system/no-debugger.ts');

@@ -6,7 +6,7 @@ import { link, mkdir, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { saveWeights } from '../../api/swarm/model-file.ts';
+import { saveWeights } from '../../loop/client/model-file.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';

@@ -3,8 +3,8 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { readManifest } from '../../runner/trainer/manifest-file.ts';
 import { readStart } from '../../trainer/learner/start-values.ts';
+import { readManifest } from '../../trainer/run/manifest-file.ts';
 import { writeDamagedMnist } from '../support/damaged-mnist.ts';
 import { murmur } from './murmur.ts';
 

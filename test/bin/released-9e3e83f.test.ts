@@ -1,7 +1,7 @@
 import { cp, readdir, readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { readManifest } from '../../runner/trainer/manifest-file.ts';
+import { readManifest } from '../../trainer/run/manifest-file.ts';
 import { compressionOf } from '../api/scenario-runs.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 

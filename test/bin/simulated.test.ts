@@ -3,10 +3,10 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
-import { START_MS } from '../../scenarios/resolution/simulation.ts';
+import { START_MS } from '../../src/config/simulation.ts';
 import { formatSeconds } from '../../src/support/format.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();

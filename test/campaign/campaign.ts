@@ -1,5 +1,5 @@
 import { traceLine } from '../../protocols/transports/simulated/trace.ts';
-import { START_MS } from '../../scenarios/resolution/simulation.ts';
+import { START_MS } from '../../src/config/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { applicableTo, checkers } from './checkers.ts';

@@ -12,8 +12,8 @@ import { LiveView } from '../../runner/results/sinks/live-view.ts';
 import { JsonLines, PeerLines } from '../../runner/results/sinks/peer-lines.ts';
 import { PrometheusMetrics } from '../../runner/results/sinks/prometheus.ts';
 import { EventsFile, runSinks } from '../../runner/results/sinks/sinks.ts';
-import { trainerWorkload } from '../../runner/trainer/results/trainer-workload.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
+import { trainerWorkload } from '../../trainer/results/trainer-workload.ts';
 import { testManifest } from '../support/manifest.ts';
 
 const manifest = testManifest({ peers: 2 });

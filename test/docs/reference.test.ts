@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
 import { PEER_WARNINGS } from '../../src/support/warnings.ts';
+import { resolveScenario } from '../../trainer/resolver/define-scenario.ts';
 import { generateReference, readReference, scenarioFields } from './reference.ts';
 
 test('the reference is current; `npm run docs:reference` updates it', async () => {

@@ -4,12 +4,12 @@ import { markdownTable, withBlock } from '../../benchmarks/blocks.ts';
 import * as cli from '../../bin/commands.ts';
 import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
-import { type SchemaNode, schemaNode } from '../../scenarios/resolution/check.ts';
-import { scenarioSchema } from '../../scenarios/resolution/schema.ts';
-import { scriptScenarioSchema } from '../../scenarios/resolution/script-scenario.ts';
+import { scriptScenarioSchema } from '../../loop/scenario/script-scenario.ts';
+import { type SchemaNode, schemaNode } from '../../src/config/check.ts';
 import { type Failure, MurmurError } from '../../src/support/errors.ts';
 import { PEER_WARNINGS, RUN_WARNINGS, type WarningKind } from '../../src/support/warnings.ts';
 import { zooNames } from '../../trainer/models/zoo.ts';
+import { scenarioSchema } from '../../trainer/resolver/schema.ts';
 import { declarationOf, reExportsOf } from './declarations.ts';
 import { pythonSections } from './python-declarations.ts';
 

@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { freePort } from '../../runner/local/free-port.ts';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 

@@ -5,7 +5,7 @@ import { existsSync, renameSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
-import { openLaunch } from '../../runner/workloads/open-launch.ts';
+import { openLaunch } from '../../bin/workloads/open-launch.ts';
 import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
 import { BuiltMurmur, until } from './built-murmur.ts';
 import { Cluster, tryKill } from './cluster.ts';

@@ -3,7 +3,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
 import { builtModule, until, wholeLines } from './built-murmur.ts';
 import { Cluster, eventsIn, loginOf } from './cluster.ts';

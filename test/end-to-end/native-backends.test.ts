@@ -1,6 +1,6 @@
 /** @module-tag slow */
 import { afterEach, expect, test, vi } from 'vitest';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { bestBackend, needing, tensorflow } from '../support/backends.ts';
 import { httpServers } from '../support/http-server.ts';
 import { Workplace } from './workplace.ts';

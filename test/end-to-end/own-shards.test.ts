@@ -1,6 +1,6 @@
 /** @module-tag slow */
 import { beforeAll, expect, test } from 'vitest';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { ownShards, setFlags, writeOwnShards } from '../support/own-shards.ts';
 import { Workplace } from './workplace.ts';
 

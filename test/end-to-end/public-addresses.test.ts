@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { Hosts } from '../../runner/local/hosts.ts';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { describeOnHosts } from '../support/hosts.ts';
 import { builtModule, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';

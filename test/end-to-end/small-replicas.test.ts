@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import type { Summary } from '../../runner/trainer/results/trainer-summary.ts';
+import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();

@@ -5,20 +5,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { externalRun } from '../../runner/trainer/compare/external/external-run.ts';
-import { writeJob } from '../../runner/trainer/compare/external/job.ts';
-import { openData } from '../../scenarios/resolution/data.ts';
-import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
+import { externalRun } from '../../trainer/compare/external/external-run.ts';
+import { writeJob } from '../../trainer/compare/external/job.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { Minibatches } from '../../trainer/data/sampling/minibatches.ts';
 import { peerShard, sampleRandom } from '../../trainer/learner/peer-shard.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { openData } from '../../trainer/resolver/data.ts';
+import { resolveScenario } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
 
 const python = process.env['MURMUR_PYTHON'] ?? 'python3';
 const hasTorch = spawnSync(python, ['-c', 'import torch']).status === 0;
-const external = fileURLToPath(new URL('../../runner/trainer/compare/external', import.meta.url));
+const external = fileURLToPath(new URL('../../trainer/compare/external', import.meta.url));
 
 /** A script that prints the initial loss of a process's first minibatches, using the model and data of `train.py`. */
 const losses = `

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { RunMetrics } from '../../runner/events/run-metrics.ts';
 import { tensorBoardFile } from '../../runner/results/report/tensorboard.ts';
-import { trainerWorkload } from '../../runner/trainer/results/trainer-workload.ts';
+import { trainerWorkload } from '../../trainer/results/trainer-workload.ts';
 import { testManifest } from '../support/manifest.ts';
 
 const python = process.env['MURMUR_PYTHON'] ?? 'python3';

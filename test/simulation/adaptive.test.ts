@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import type { PeerReport } from '../../peer/events/events.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { BYTES_PER_MBIT } from '../../src/support/units.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { expectOneModel, type Outcome, runAudited } from './law.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';

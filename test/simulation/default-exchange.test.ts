@@ -1,13 +1,13 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { describe, expect, test } from 'vitest';
-import { simulate } from '../../api/swarm/simulate.ts';
+import { simulate } from '../../api/learner/simulate.ts';
 import type { LocalRound } from '../../peer/learner/learner.ts';
 import { unpackTuple } from '../../protocols/flat-tuple.ts';
 import type { Network } from '../../protocols/network.ts';
 import { VARIATES_PROTOCOL } from '../../protocols/variates/messages.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { quantizers } from '../../src/compression/quantizers/quantizers.ts';
 import { pruners } from '../../trainer/compression/pruners/pruners.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { expectOneModel, type Outcome, runAudited } from './law.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';

@@ -1,13 +1,13 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
 import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';
 
 const dataset = digitsDataset({ seed: 1, train: 300, test: 20 });

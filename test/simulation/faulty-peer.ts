@@ -1,6 +1,5 @@
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import type { Dataset } from '../../trainer/data/dataset.ts';
@@ -8,6 +7,7 @@ import { evaluationSamples } from '../../trainer/data/sampling/evaluation-sample
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
 import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import { perceptron, prepared } from './small-swarm.ts';
 
 const base = {

@@ -2,8 +2,6 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import { resolveScenario, type ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import type { Compute } from '../../trainer/compute/compute.ts';
@@ -11,6 +9,8 @@ import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compu
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
 import { expectOneModel, runAudited } from './law.ts';
 
 const PEERS = 12;

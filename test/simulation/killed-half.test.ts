@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import { START_MS } from '../../scenarios/resolution/simulation.ts';
+import { START_MS } from '../../src/config/simulation.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { expectOneModel, runAudited } from './law.ts';
 import { digits, fourPeers, prepared } from './small-swarm.ts';

@@ -2,9 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { simulateLoop } from '../../api/swarm.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { BYTES_PER_MBIT } from '../../src/support/units.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';
 

@@ -1,8 +1,8 @@
 /** @module-tag slow */
 import { afterAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
+import { resolveScenario } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
 import { randomK, streamed } from '../support/own-methods.ts';
 import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type StrategyName, strategies, strategyNamed } from '../../peer/strategies/registry.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
 

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
-import { resolveScenario } from '../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
+import { resolveScenario } from '../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
 import { earlyOnly } from '../support/stateful-methods.ts';
 import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { digits, fourPeers, prepared } from './small-swarm.ts';

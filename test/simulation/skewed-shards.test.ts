@@ -1,9 +1,9 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluation.ts';
 import { peerOf } from '../../src/sum/origin.ts';
 import type { Compute } from '../../trainer/compute/compute.ts';
+import { shareEvaluations } from '../../trainer/simulator/shared-evaluation.ts';
 import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 import { digits, perceptron, prepared } from './small-swarm.ts';
 

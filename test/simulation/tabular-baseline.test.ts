@@ -3,14 +3,14 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openData } from '../../scenarios/resolution/data.ts';
-import { manifestOf } from '../../scenarios/resolution/manifest.ts';
-import { resolveScenarioForData } from '../../scenarios/resolution/resolve-for-data.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { type Dataset, readTargets, type Split, sampleSize } from '../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { taskForData } from '../../trainer/data/task-for-data.ts';
+import { openData } from '../../trainer/resolver/data.ts';
+import { manifestOf } from '../../trainer/resolver/manifest.ts';
+import { resolveScenarioForData } from '../../trainer/resolver/resolve-for-data.ts';
 import { runVirtualSwarm } from '../support/trainer-swarm.ts';
 
 let folder: string;

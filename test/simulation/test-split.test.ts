@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
 import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
-import type { ScenarioDefinition } from '../../scenarios/resolution/define-scenario.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import type { Dataset } from '../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
 import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
+import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import { SteppedTrainer } from '../support/stepped-trainer.ts';
 import { fourPeers, prepared } from './small-swarm.ts';
 

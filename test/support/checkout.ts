@@ -7,6 +7,7 @@ export const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 const SOURCE_FOLDERS = [
   'api',
   'bin',
+  'loop',
   'peer',
   'protocols',
   'python',

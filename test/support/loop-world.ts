@@ -1,6 +1,6 @@
+import { LoopSimulator } from '../../loop/simulator/loop-simulator.ts';
+import { virtualDisk } from '../../loop/simulator/virtual-disk.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
-import { LoopSimulator } from '../../runner/simulator/loop-simulator.ts';
-import { virtualDisk } from '../../runner/simulator/virtual-disk.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { sleep } from '../../src/system/clock.ts';
 import { VirtualClock } from '../../src/system/virtual-clock.ts';

@@ -4,13 +4,13 @@ import {
   type VirtualSwarmResult,
 } from '../../runner/simulator/virtual-swarm.ts';
 import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
-import { shareEvaluations } from '../../runner/trainer/simulator/shared-evaluation.ts';
 import type { Compute } from '../../trainer/compute/compute.ts';
 import type { Dataset } from '../../trainer/data/dataset.ts';
 import type { EvaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
 import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
+import { shareEvaluations } from '../../trainer/simulator/shared-evaluation.ts';
 
 /** The components that all trainers of a simulation share. They hold no per-peer state. */
 export interface VirtualSwarmComponents {

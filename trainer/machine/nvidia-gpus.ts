@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
+import { gpuForRank, parseGpuList, parseVisibleDevices } from '../../runner/local/gpu-assignment.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { type BackendName, isGpu } from '../compute/compute.ts';
-import { gpuForRank, parseGpuList, parseVisibleDevices } from '../compute/gpu-assignment.ts';
 import { nativeBuilds } from '../compute/tensorflow/native-builds.ts';
 
 /** `nvidia-smi` can hang if a GPU has fallen off the bus. */

@@ -3,8 +3,8 @@ import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { gpuForRank, parseVisibleDevices, processesOnGpu } from '../../runner/local/gpu-assignment.ts';
 import type { ProbeRequest, Trial } from '../compute/backend-selection.ts';
-import { gpuForRank, parseVisibleDevices, processesOnGpu } from '../compute/gpu-assignment.ts';
 import { locateBuild, nativeEnvironment } from '../compute/tensorflow/native-builds.ts';
 import { computeGpus, GPU_PROCESSES_VARIABLE, runsTensorFlow } from './nvidia-gpus.ts';
 

@@ -1,4 +1,4 @@
-import type { Coding, ScriptSimulation, Simulation } from '../../../scenarios/resolution/simulation.ts';
+import type { Coding, ScriptSimulation, Simulation } from '../../../src/config/simulation.ts';
 import { formatList, formatSeconds } from '../../../src/support/format.ts';
 import { formatLogged } from './logged-values.ts';
 import type { SummaryLine } from './summary-line.ts';

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, resolve } from 'node:path';
 import { quote } from 'shlex';
-import { scriptIndexIn } from '../../../scenarios/resolution/script-scenario.ts';
+import { scriptIndexIn } from '../../../loop/scenario/script-scenario.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { statsOf } from '../../local/file-stamps.ts';
 import { pathFromHome, type ScriptProgram } from './protocol.ts';

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, delimiter, dirname, join, relative, resolve, sep } from 'node:path';
-import { scriptIndexIn } from '../../../scenarios/resolution/script-scenario.ts';
+import { scriptIndexIn } from '../../../loop/scenario/script-scenario.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { namesIn, statsOf } from '../../local/file-stamps.ts';
 import { isPython, which } from './check-script.ts';

@@ -21,7 +21,7 @@ const MIN_INPUT_CHANNELS = 4;
 
 const patterns = z.array(z.string().min(1).max(512)).max(256);
 
-/** The options of `join` that compress a peer's replica. `JoinOptions` in api/swarm/join-swarm.ts documents them. */
+/** The options of `join` that compress a peer's replica. `JoinOptions` in loop/client/join-swarm.ts documents them. */
 export const compressionOptionsSchema = z
   .strictObject({
     sparsity: z.union([z.number().min(0).lt(1), z.literal('2:4')]).describe('a fraction from 0 to below 1, or "2:4"'),

@@ -1,7 +1,7 @@
+import { LoopSimulator } from '../../../loop/simulator/loop-simulator.ts';
 import { traceLine } from '../../../protocols/transports/simulated/trace.ts';
-import { LoopSimulator } from '../../../runner/simulator/loop-simulator.ts';
 import { peerName } from '../../../runner/simulator/virtual-peer.ts';
-import { START_MS } from '../../../scenarios/resolution/simulation.ts';
+import { START_MS } from '../../../src/config/simulation.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import type { Violation } from '../trial.ts';

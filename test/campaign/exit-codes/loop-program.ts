@@ -1,9 +1,9 @@
 import { tensor, tidy, variable } from '@tensorflow/tfjs-core';
-import { joinThrough, type SidecarHost } from '../../../api/swarm/join-swarm.ts';
-import { slotsInMemory } from '../../../api/swarm/simulate-loop.ts';
-import { virtualStorage } from '../../../api/swarm/virtual-storage.ts';
+import { joinThrough, type SidecarHost } from '../../../loop/client/join-swarm.ts';
+import { slotsInMemory } from '../../../loop/simulator/simulate-loop.ts';
+import { VirtualSidecar } from '../../../loop/simulator/virtual-sidecar.ts';
+import { virtualStorage } from '../../../loop/simulator/virtual-storage.ts';
 import { bytesOf } from '../../../peer/accumulator/region.ts';
-import { VirtualSidecar } from '../../../runner/simulator/virtual-sidecar.ts';
 import { useCpuBackend } from '../../support/cpu-backend.ts';
 import { type DrawnJob, LARGE_FACTOR, STEPS } from './draw-job.ts';
 import { Perceptron } from './perceptron.ts';

@@ -10,8 +10,6 @@ import { Peer } from '../../../peer/learner/peer.ts';
 import { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import { peerName } from '../../../runner/simulator/virtual-peer.ts';
 import { inlineTrainers, onVirtualTime } from '../../../runner/simulator/virtual-trainers.ts';
-import { resolveScenario } from '../../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../../scenarios/resolution/manifest.ts';
 import { Identity } from '../../../src/sum/identity.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -27,6 +25,8 @@ import { pathsOfShard } from '../../../trainer/learner/run-data.ts';
 import { type TrainerResources, trainerSetupOf } from '../../../trainer/learner/trainer.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { network } from '../../../trainer/models/network.ts';
+import { resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../../trainer/resolver/manifest.ts';
 import { type DrawnJob, LARGE_FACTOR, STEPS } from './draw-job.ts';
 import { MODEL_FILE, type Process, type Program } from './site.ts';
 import {

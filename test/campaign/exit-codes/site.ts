@@ -1,7 +1,7 @@
 import { explain } from '../../../bin/exit-status.ts';
+import type { LoopSimulator } from '../../../loop/simulator/loop-simulator.ts';
+import { virtualDisk } from '../../../loop/simulator/virtual-disk.ts';
 import type { PeerEvent } from '../../../peer/events/events.ts';
-import type { LoopSimulator } from '../../../runner/simulator/loop-simulator.ts';
-import { virtualDisk } from '../../../runner/simulator/virtual-disk.ts';
 import { VirtualMachine } from '../../../runner/simulator/virtual-machine.ts';
 import { bootstrapAddresses, peerName } from '../../../runner/simulator/virtual-peer.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';

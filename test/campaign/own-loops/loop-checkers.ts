@@ -1,6 +1,6 @@
+import type { Pooled } from '../../../loop/sidecar/evaluation/loop-evaluation.ts';
+import type { SidecarResult } from '../../../loop/sidecar/finishing/loop-ending.ts';
 import { bytesOf } from '../../../peer/accumulator/region.ts';
-import type { Pooled } from '../../../peer/sidecar/evaluation/loop-evaluation.ts';
-import type { SidecarResult } from '../../../peer/sidecar/finishing/loop-ending.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';

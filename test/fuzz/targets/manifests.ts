@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { parseManifest } from '../../../runner/trainer/manifest-file.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import type { Random } from '../../../src/support/random.ts';
 import { MAX_PARAMETERS, modelSpecOf } from '../../../trainer/models/model-spec.ts';
+import { parseManifest } from '../../../trainer/run/manifest-file.ts';
 import { testManifest } from '../../support/manifest.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { mutatedText, mutatedValue, nested } from '../mutations.ts';

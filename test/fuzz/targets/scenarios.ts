@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { resolveScenario, type ScenarioDefinition } from '../../../scenarios/resolution/define-scenario.ts';
-import { applyOverrides, parseOverride } from '../../../scenarios/resolution/overrides.ts';
 import type { Random } from '../../../src/support/random.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../../trainer/resolver/define-scenario.ts';
+import { applyOverrides, parseOverride } from '../../../trainer/resolver/overrides.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { mutatedText, mutatedValue, pick } from '../mutations.ts';
 

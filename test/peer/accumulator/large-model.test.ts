@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { modelLayoutOf } from '../../../loop/sidecar/model-layout.ts';
+import { sidecarConfigOf } from '../../../loop/sidecar/sidecar-config.ts';
 import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
-import { modelLayoutOf } from '../../../peer/sidecar/model-layout.ts';
-import { sidecarConfigOf } from '../../../peer/sidecar/sidecar-config.ts';
 import { UpdateEncoder } from '../../../peer/sync/update-encoder.ts';
 import { UpdateQueue } from '../../../peer/sync/update-queue.ts';
 import { decodeUpdate } from '../../../protocols/updates/frame.ts';

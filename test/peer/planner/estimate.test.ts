@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { estimateLoop } from '../../../runner/sidecar/estimate-loop.ts';
+import { estimateLoop } from '../../../loop/process/estimate-loop.ts';
 
 /** Has the bits of GPT-2 with steps of 300 ms on this uplink, but steps so slow that the sidecar keeps up. */
 const speedUpOf = (mbits: number, peers = 4, maxSteps?: number) =>

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { machinesWith, parseSteps } from '../../../runner/compare/step-times.ts';
-import { simulationSchema } from '../../../scenarios/resolution/simulation.ts';
+import { simulationSchema } from '../../../src/config/simulation.ts';
 
 test('step times are parsed with their unit', () => {
   expect(parseSteps('5ms, 0.5S')).toEqual([

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { dataDifference, dataFingerprint } from '../../../runner/local/data-fingerprint.ts';
-import { launchedTrainer } from '../../../runner/trainer/launched-trainer.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
+import { launchedTrainer } from '../../../trainer/run/launched-trainer.ts';
 import { testManifest } from '../../support/manifest.ts';
 
 let folder: string;

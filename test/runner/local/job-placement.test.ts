@@ -4,9 +4,9 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { resolveLoopOptions } from '../../../loop/process/loop-options.ts';
 import { freePort } from '../../../runner/local/free-port.ts';
 import { claimJobPort, jobAddresses, stateOfRank } from '../../../runner/local/job-placement.ts';
-import { resolveLoopOptions } from '../../../runner/sidecar/loop-options.ts';
 
 const slurm = (job: string, rank: string, step = '0') => ({
   ...{ SLURM_JOB_ID: job, SLURM_STEP_ID: step, SLURM_STEP_NODELIST: 'n1' },

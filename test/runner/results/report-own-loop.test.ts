@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { parseHTML } from 'linkedom';
 import { afterAll, expect, test } from 'vitest';
+import { parseLoggedTarget } from '../../../loop/results/logged-target.ts';
+import { scriptWorkload } from '../../../loop/results/script-workload.ts';
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import { MAX_POINTS } from '../../../runner/events/series.ts';
 import { reportLogs } from '../../../runner/results/report-run.ts';
-import { parseLoggedTarget } from '../../../runner/script/results/logged-target.ts';
-import { scriptWorkload } from '../../../runner/script/results/script-workload.ts';
 import { jsonLines, losses, ownLoopEvents } from './logs/own-loop-logs.ts';
 import { abc, START_MS, swarmLogs } from './logs/swarm-logs.ts';
 

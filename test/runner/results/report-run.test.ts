@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { reportLogs } from '../../../runner/results/report-run.ts';
-import { trainerWorkload } from '../../../runner/trainer/results/trainer-workload.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
+import { trainerWorkload } from '../../../trainer/results/trainer-workload.ts';
 import { abc, manifest, START_MS, swarmLogs } from './logs/swarm-logs.ts';
 
 let folder: string;

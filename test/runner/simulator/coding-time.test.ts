@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { joinOn } from '../../../api/swarm/simulate-loop.ts';
-import type { Sidecar } from '../../../peer/sidecar/sidecar.ts';
+import type { Sidecar } from '../../../loop/sidecar/sidecar.ts';
+import { joinOn } from '../../../loop/simulator/simulate-loop.ts';
+import { VirtualLoops } from '../../../loop/simulator/virtual-loops.ts';
 import { CodingTime, syncWorkMs } from '../../../runner/simulator/coding-time.ts';
-import { VirtualLoops } from '../../../runner/simulator/virtual-loops.ts';
-import type { Coding } from '../../../scenarios/resolution/simulation.ts';
+import type { Coding } from '../../../src/config/simulation.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { sleep } from '../../../src/system/clock.ts';
 import { VirtualClock } from '../../../src/system/virtual-clock.ts';

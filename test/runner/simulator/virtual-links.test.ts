@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { virtualLinks } from '../../../runner/simulator/virtual-links.ts';
-import { simulationSchema } from '../../../scenarios/resolution/simulation.ts';
+import { simulationSchema } from '../../../src/config/simulation.ts';
 
 const linksOf = (links: object) => virtualLinks(simulationSchema.parse({ links }).links);
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { defineScenario, resolveScenario } from '../../../scenarios/resolution/define-scenario.ts';
-import { applyOverrides, parseOverride } from '../../../scenarios/resolution/overrides.ts';
 import { withCurrentNames, withStoredNames } from '../../../src/config/former-names.ts';
+import { defineScenario, resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
+import { applyOverrides, parseOverride } from '../../../trainer/resolver/overrides.ts';
 
 const former = {
   data: { kind: 'pictures', shards: 'dealt' },

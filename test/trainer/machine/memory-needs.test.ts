@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { noiseFor } from '../../../bin/doctor/trial-training.ts';
 import quickstart from '../../../scenarios/quickstart.ts';
-import { resolveScenario } from '../../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../../scenarios/resolution/manifest.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { describeTrainer } from '../../../trainer/learner/trainer-info.ts';
 import { maxMicroBatchSize, requireDeviceMemory, requireHostMemory } from '../../../trainer/machine/memory-needs.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
+import { resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../../trainer/resolver/manifest.ts';
 
 const topology = transformer({ vocabulary: 50_257, context: 1024, width: 1024, heads: 16, blocks: 24 }).toJSON();
 const manifestWith = async (exchange = {}) => ({

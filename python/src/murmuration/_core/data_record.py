@@ -14,7 +14,7 @@ from .state_file import StateFile
 
 FILE = "data.json"
 VERSION = 1
-# As between peers, in peer/sidecar/guards/data-check.ts.
+# As between peers, in loop/sidecar/guards/data-check.ts.
 TOLERANCE = 10
 
 Sketch = Mapping[str, Any]

@@ -1,4 +1,4 @@
-"""The child process that runs the peer. runner/sidecar/README.md describes its protocol."""
+"""The child process that runs the peer. loop/process/README.md describes its protocol."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ from .model import parameters_of
 
 
 class Observer:
-    """See `observations` in peer/sidecar/guards/mistakes.ts."""
+    """See `observations` in loop/sidecar/guards/mistakes.ts."""
 
     def __init__(self, parameters: Sequence[Tensor], post: Callable[[str], None]) -> None:
         self._shapes = {each.shape for each in parameters}

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { fairWeight } from '../../../../peer/accumulator/fair-weight.ts';
 import type { SyncConditions } from '../../../../peer/sync/rule/damped-sum.ts';
+import { fairWeight } from '../../../../peer/sync/rule/fair-weight.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { LoopWorld } from '../../../support/loop-world.ts';
 import { dot, layerOf, multipleOf } from './layer.ts';

@@ -1,5 +1,5 @@
-import { resolveScenario } from '../../../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../../../scenarios/resolution/manifest.ts';
+import { resolveScenario } from '../../../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../../../trainer/resolver/manifest.ts';
 
 export const START_MS = Date.UTC(2026, 2, 1, 12);
 /** The parameter count of `mlp-100`. */

@@ -2,7 +2,7 @@ import { parseHTML } from 'linkedom';
 import { describe, expect, test } from 'vitest';
 import { peerColors } from '../../../../runner/results/report/colors.ts';
 import { renderReport } from '../../../../runner/results/report/report.ts';
-import { trainerWorkload } from '../../../../runner/trainer/results/trainer-workload.ts';
+import { trainerWorkload } from '../../../../trainer/results/trainer-workload.ts';
 import { sampleRun } from './sample-run.ts';
 
 const parsed = (html: string) => parseHTML(html).document;

@@ -1,8 +1,8 @@
 import { RunMetrics } from '../../../../runner/events/run-metrics.ts';
-import { summarize } from '../../../../runner/trainer/results/trainer-summary.ts';
-import { trainerWorkload } from '../../../../runner/trainer/results/trainer-workload.ts';
-import { resolveScenario, type ScenarioDefinition } from '../../../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../../../scenarios/resolution/manifest.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../../../trainer/resolver/manifest.ts';
+import { summarize } from '../../../../trainer/results/trainer-summary.ts';
+import { trainerWorkload } from '../../../../trainer/results/trainer-workload.ts';
 
 const unsent = { updates: 0, credit: 0, replica: 0, status: 0, hello: 0, upkeep: 0, transport: 0 };
 

@@ -1,9 +1,9 @@
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { LiveView, progressLines } from '../../../../runner/results/sinks/live-view.ts';
-import { trainerWorkload } from '../../../../runner/trainer/results/trainer-workload.ts';
 import { sleep } from '../../../../src/system/clock.ts';
 import { VirtualClock } from '../../../../src/system/virtual-clock.ts';
+import { trainerWorkload } from '../../../../trainer/results/trainer-workload.ts';
 import { sampleRun } from '../report/sample-run.ts';
 
 async function shownFor(milliseconds: number, terminal: { isTTY?: boolean; columns?: number }) {

@@ -3,10 +3,10 @@ import { describe, expect, test } from 'vitest';
 import type { PeerReport } from '../../../../peer/events/events.ts';
 import { appliedShare, RunMetrics } from '../../../../runner/events/run-metrics.ts';
 import { spread } from '../../../../runner/results/summary/summary.ts';
-import { summarize } from '../../../../runner/trainer/results/trainer-summary.ts';
-import { resolveScenario, type ScenarioDefinition } from '../../../../scenarios/resolution/define-scenario.ts';
-import { manifestOf } from '../../../../scenarios/resolution/manifest.ts';
 import type { Manifest } from '../../../../trainer/manifest.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../../../trainer/resolver/define-scenario.ts';
+import { manifestOf } from '../../../../trainer/resolver/manifest.ts';
+import { summarize } from '../../../../trainer/results/trainer-summary.ts';
 import { sampleRun } from '../report/sample-run.ts';
 import { printedLines } from './printed-lines.ts';
 

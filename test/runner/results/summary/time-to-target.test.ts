@@ -2,12 +2,12 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { parseLoggedTarget } from '../../../../loop/results/logged-target.ts';
+import { scriptWorkload } from '../../../../loop/results/script-workload.ts';
 import { readRun } from '../../../../runner/results/logs/read-run.ts';
 import { timeLines } from '../../../../runner/results/summary/summary-lines.ts';
 import type { Workload } from '../../../../runner/results/workload.ts';
-import { parseLoggedTarget } from '../../../../runner/script/results/logged-target.ts';
-import { scriptWorkload } from '../../../../runner/script/results/script-workload.ts';
-import { trainerWorkload } from '../../../../runner/trainer/results/trainer-workload.ts';
+import { trainerWorkload } from '../../../../trainer/results/trainer-workload.ts';
 import { manifest, START_MS } from '../logs/swarm-logs.ts';
 
 const folder = await mkdtemp(join(tmpdir(), 'murmur-time-'));

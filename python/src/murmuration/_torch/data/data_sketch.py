@@ -32,7 +32,7 @@ LABELS = re.compile(r"the labels|'(labels?|targets?|y)'")
 
 class Field(NamedTuple):
     kind: str
-    """See `fieldKinds` in peer/sidecar/guards/data-check.ts."""
+    """See `fieldKinds` in loop/sidecar/guards/data-check.ts."""
     projections: list[int] | None
     """None if the field is random."""
 

@@ -1,0 +1,125 @@
+import { spawnSync } from 'node:child_process';
+import { fstatSync, readFileSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
+import * as z from 'zod';
+import { fileStamps, namesIn, statsOf } from '../../runner/local/file-stamps.ts';
+import { localModules, MAX_SOURCE_BYTES } from '../../runner/local/local-modules.ts';
+import { jsonIn } from '../../runner/results/logs/read-log.ts';
+
+const SKIPPED_FOLDER = /^(\.git|node_modules|__pycache__|\.\w+_cache)$/;
+/** These mark an environment, a run and a comparison. */
+const SKIPPED_MARKS = ['pyvenv.cfg', 'conda-meta', 'events.jsonl', 'compare.json'];
+const LOG_FILE = /\.(log|out|err|swp)$/;
+const CONFIG_FILE = /\.(ya?ml|toml|json|ini|cfg)$/;
+/** Variables that matter even if the script does not name them. */
+const VARIABLES = /^(MURMUR_|OMP_|CUDA_|PYTHON|KERAS_|XLA_)/;
+/** A path that leads out of the working folder, but not to a folder of the system as a whole. */
+const OUTSIDE_PATH = /^((\.\.|~|[A-Z]:)[/\\]\w|\/(?!(proc|sys|dev)\b|(tmp|usr|bin|lib|etc|var|run|home)\/?$)\w)/;
+const PYTHON_TIMEOUT_MS = 30_000;
+
+/** Tracks what a script's results may depend on. See docs/concepts/time-to-target.md. */
+export class ScriptInputs {
+  /** Whether the run has written any file. */
+  hasOutputs = false;
+  /** Whether a file that counted as an input has changed during the run. The user may have edited it. */
+  haveChanged = false;
+  readonly #folder: string;
+  readonly #sources: readonly string[];
+  readonly #paths: readonly string[];
+  readonly #environment: unknown;
+  /** The files before the run, or null if there are too many. */
+  readonly #stamps: Map<string, string> | null;
+  /** The files that runs have written. One counts as an input again once something else changes it. */
+  readonly #outputs: Record<string, string>;
+
+  /** @param folder That of the comparison. */
+  constructor(command: readonly string[], folder: string) {
+    this.#folder = resolve(folder);
+    this.#sources = localModules(command, process.cwd());
+    const args = command.slice(1).map((word) => word.replace(/^[\w.-]+=/, ''));
+    const text = [...this.#sources, ...args.filter((word) => CONFIG_FILE.test(word))].map(smallText).join('\n');
+    const words = new Set(text.match(/\w+/g));
+    const variables = Object.entries(process.env).filter(
+      ([name]) => VARIABLES.test(name) || (name !== '_' && words.has(name)),
+    );
+    const values = variables.flatMap(([name, value]) => (VARIABLES.test(name) ? [] : value!));
+    const literals = [...text.split(/['"`\n]/), ...text.split(/\s/), ...values].filter((word) =>
+      OUTSIDE_PATH.test(word),
+    );
+    const folders = ['.', ...this.#sources.map(dirname), ...(process.env['PYTHONPATH']?.split(delimiter) ?? [])];
+    this.#paths = [...folders, ...args, ...literals].map((path) => path.replace(/^~/, homedir()));
+    this.#environment = [Object.fromEntries(variables), packagesOf(command)];
+    this.#outputs = z.record(z.string(), z.string()).safeParse(jsonIn(smallText(this.#outputsFile))).data ?? {};
+    this.#stamps = this.#scan();
+  }
+
+  /** A value that changes whenever an input does, or null if there are too many files to know. */
+  get fingerprint(): unknown {
+    return (
+      this.#stamps && [
+        this.#environment,
+        Object.fromEntries([...this.#stamps].filter(([path, stamp]) => this.#outputs[path] !== stamp)),
+      ]
+    );
+  }
+
+  /** Call after a run, even a failed one. */
+  recordOutputs(): void {
+    const before = this.#stamps;
+    const after = before && this.#scan();
+    if (before === null || after === null) return;
+    const written = [...after].filter(([path, stamp]) => before.get(path) !== stamp && !this.#sources.includes(path));
+    for (const [path, stamp] of written) {
+      this.haveChanged ||= before.has(path) && before.get(path) !== this.#outputs[path];
+      this.#outputs[path] = stamp;
+      before.delete(path);
+    }
+    this.hasOutputs = written.length > 0;
+    if (this.hasOutputs && statsOf(this.#folder)) writeFileSync(this.#outputsFile, JSON.stringify(this.#outputs));
+  }
+
+  get #outputsFile(): string {
+    return join(this.#folder, 'outputs.json');
+  }
+
+  #scan(): Map<string, string> | null {
+    const stamps = fileStamps(
+      this.#paths,
+      (path, names) =>
+        path === this.#folder ||
+        SKIPPED_FOLDER.test(basename(path)) ||
+        SKIPPED_MARKS.some((mark) => names.includes(mark)),
+    );
+    const redirected = [1, 2].map((fd) => fstatSync(fd)).filter((stats) => stats.isFile());
+    const isLog = (path: string) =>
+      (LOG_FILE.test(path) && !this.#paths.some((named) => resolve(named) === path)) ||
+      redirected.some(({ ino }) => ino === statsOf(path)?.ino);
+    return stamps && new Map([...stamps].filter(([path]) => !isLog(path)));
+  }
+}
+
+function smallText(file: string): string {
+  const stats = statsOf(file);
+  return stats?.isFile() && stats.size <= MAX_SOURCE_BYTES ? readFileSync(file, 'utf8') : '';
+}
+
+/** Returns the installed Python packages with their versions. */
+function packagesOf(command: readonly string[]): string[] {
+  const python =
+    command.find((word) => /^python[\d.]*(\.exe)?$/.test(basename(word))) ??
+    (command.some((word) => word.endsWith('.py')) ? 'python3' : null);
+  if (python === null) return [];
+  const { stdout } = spawnSync(python, ['-c', 'import sys; print(sys.version, *sys.path, sep="\\n")'], {
+    encoding: 'utf8',
+    timeout: PYTHON_TIMEOUT_MS,
+  });
+  const [version = '', ...paths] = (stdout ?? '').split(/\r?\n/);
+  return [
+    version,
+    ...paths
+      .filter(isAbsolute)
+      .flatMap(namesIn)
+      .filter((name) => name.endsWith('-info')),
+  ];
+}

@@ -1,0 +1,117 @@
+import { join } from 'node:path';
+import type { ComparedWorkload, GridOptions, TrialPlan } from '../../runner/compare/comparison.ts';
+import { ascending, orDefault } from '../../runner/compare/grid.ts';
+import { hasPlaceholder, LENGTH_PLACEHOLDER } from '../../runner/compare/lengths.ts';
+import { parseLinks } from '../../runner/compare/links.ts';
+import { DEFAULT_MINUTES } from '../../runner/compare/more-seeds.ts';
+import { parseSteps } from '../../runner/compare/step-times.ts';
+import { safeName } from '../../runner/local/run-folder.ts';
+import { faultsOf } from '../../runner/simulator/faults.ts';
+import { configError } from '../../src/support/errors.ts';
+import { formatList } from '../../src/support/format.ts';
+import { directionWarning, parseLoggedTarget } from '../results/logged-target.ts';
+import type { ScriptComponents } from '../run/script-run.ts';
+import { resolveScriptScenario, runNameOf, type ScriptScenarioDefinition } from '../scenario/script-scenario.ts';
+import { given, type SimulationFlags, withSimulationFlags } from '../simulator/simulation-options.ts';
+import type { MeasuredScript } from './measure-script.ts';
+import type { ScriptResults } from './results.ts';
+
+/** The only strategy of a script's sidecar. */
+export const OWN_STRATEGY = 'adaptive';
+/** Timing stops a script after a few steps. In any unit, this length has enough of them. */
+const TIMED_LENGTH = 100;
+
+export interface ScriptCompareOptions extends GridOptions, SimulationFlags {
+  /** See `parseLoggedTarget`. */
+  readonly target?: string | undefined;
+  /** The sizes of the swarms. */
+  readonly peers?: readonly number[] | undefined;
+  /** The command of one machine. */
+  readonly baseline?: readonly string[] | undefined;
+}
+
+/** Compares a script alone and in swarms, with one setting per step time. Throws CONFIG_INVALID. */
+export function scriptWorkload(
+  components: ScriptComponents,
+  definition: ScriptScenarioDefinition,
+  options: ScriptCompareOptions,
+): ComparedWorkload<MeasuredScript, ScriptResults> {
+  const {
+    seed,
+    seeds = null,
+    maxMinutes = DEFAULT_MINUTES,
+    out = 'runs',
+    fresh = false,
+    baseline,
+    target: text,
+  } = options;
+  const mode = modeOf(definition, options);
+  const overrides = given({ seed, target: text === undefined ? undefined : parseLoggedTarget(text) });
+  const scenario = resolveScriptScenario(withSimulationFlags({ ...definition, ...overrides, mode }, options));
+  const { target } = scenario;
+  if (target === null)
+    throw configError(
+      '--target',
+      'is needed to compare a script',
+      'name a value that it passes to swarm.log, as in --target loss=2.1',
+    );
+  const peers = ascending(options.peers ?? [scenario.peers]).filter((count) => count > 1);
+  if (peers.length === 0)
+    throw configError('--peers', 'one machine is always included', 'name a swarm of at least 2 peers');
+  // A fault may name a peer that the smallest swarm lacks.
+  for (const count of peers) faultsOf(scenario.simulation.faults, count);
+  const listed = ascending(options.lengths);
+  const commands = { 'the command': scenario.command, ...(baseline && { "the baseline's command": baseline }) };
+  const hasLengths = listed.length > 0 || Object.values(commands).some(hasPlaceholder);
+  if (hasLengths) requirePlaceholders(commands);
+  const isSearched = hasLengths && listed.length === 0;
+  const lengths: TrialPlan['lengths'] = isSearched ? 'searched' : listed;
+  const plan: TrialPlan = { seeds, lengths, maxMinutes, refines: isSearched, skipsHopeless: seeds === null };
+  const links = [...new Set(options.links)].flatMap(parseLinks);
+  const steps = orDefault((options.steps ?? []).flatMap(parseSteps));
+  const guess = text === undefined ? null : directionWarning(text);
+  if (guess !== null) components.notify(`warning: ${guess}`);
+  const folder = join(out, `compare-${safeName(runNameOf(scenario))}`);
+  const context = { components: { ...components, gpuParts: peers.at(-1)! }, folder, fresh };
+  return {
+    folder,
+    plan,
+    systems: steps.length * (1 + peers.length * orDefault(links).length),
+    async *settings(progress) {
+      // Imported lazily, because the simulator loads the whole engine.
+      const { cachedStepMs } = await import('./cached-run.ts');
+      const { scriptSetting, withLength } = await import('./setting.ts');
+      const stepMsOf = (command: readonly string[]) =>
+        cachedStepMs(context, withLength({ ...scenario, command: [...command] }, listed.at(-1) ?? TIMED_LENGTH));
+      const init = { scenario, target, guess, baseline, peers, links, lengths };
+      for (const step of steps) {
+        const stepMs = mode === 'real' ? null : (step?.ms ?? (await stepMsOf(scenario.command)));
+        const isTimed = mode !== 'real' && step === null && scenario.simulation.step.ms === 'measured';
+        const baselineStepMs = isTimed && baseline ? await stepMsOf(baseline) : null;
+        yield scriptSetting(context, progress, { ...init, stepMs, baselineStepMs });
+      }
+    },
+  };
+}
+
+function modeOf(definition: ScriptScenarioDefinition, options: ScriptCompareOptions): 'real' | 'simulated' {
+  const { mode = 'simulated', links = [], steps = [] } = options;
+  for (const flag of ['strategies', 'external'] as const) {
+    const refused = (options[flag] ?? []).filter((name) => name !== OWN_STRATEGY);
+    const hint = `a script always uses ${OWN_STRATEGY}, so compare the others on a scenario of the built-in trainer`;
+    if (refused.length > 0)
+      throw configError(`--${flag}`, `${formatList(refused)} cannot serve a script's own training loop`, hint);
+  }
+  if (mode === 'hosts')
+    throw configError('--mode', 'a script cannot run in network namespaces', 'use simulated or real');
+  if (mode === 'real' && (links.length + steps.length > 0 || withSimulationFlags(definition, options) !== definition))
+    throw configError('--mode', 'real peers have no simulated links or steps', 'use --mode simulated');
+  return mode;
+}
+
+function requirePlaceholders(commands: Readonly<Record<string, readonly string[]>>): void {
+  const [name] = Object.entries(commands).find(([, command]) => !hasPlaceholder(command)) ?? [];
+  if (name === undefined) return;
+  const hint = `put it where the length goes, as in python train.py --epochs ${LENGTH_PLACEHOLDER}`;
+  throw configError('--lengths', `${name} has no ${LENGTH_PLACEHOLDER}`, hint);
+}

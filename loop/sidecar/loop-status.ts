@@ -1,0 +1,97 @@
+import type { SwarmNode } from '../../peer/engine/swarm-node.ts';
+import type { LoopStatus } from '../../protocols/status/messages.ts';
+import type { PeerName } from '../../src/sum/origin.ts';
+import { Mistakes } from './guards/mistakes.ts';
+import type { StepMonitor } from './guards/step-monitor.ts';
+import type { LoopSchedule } from './loop-schedule.ts';
+
+/** The part of the status message that only own loops send, and this peer's reaction to that of the others. */
+export class LoopStatusBoard {
+  readonly mistakes: Mistakes;
+  /** Whether any peer has stopped the run. */
+  isDone = false;
+  /** Set while this peer finishes together with the others. */
+  final: LoopStatus['final'] = null;
+  loadPhase: LoopStatus['loadPhase'];
+  readonly batchSize: number | null;
+  readonly hasLocalBuffers: boolean;
+  /** Null for a loop that counts only its own steps. */
+  readonly schedule: LoopSchedule | null;
+  readonly #node: SwarmNode;
+  readonly #monitor: StepMonitor;
+  /** The peers that were seen before their first step, each with the step count that it had then. */
+  readonly #seenWaiting = new Map<PeerName, number>();
+
+  constructor(
+    node: SwarmNode,
+    monitor: StepMonitor,
+    loop: Pick<LoopStatusBoard, 'batchSize' | 'hasLocalBuffers' | 'schedule'>,
+  ) {
+    this.mistakes = new Mistakes(node);
+    this.hasLocalBuffers = loop.hasLocalBuffers;
+    this.batchSize = loop.batchSize;
+    this.schedule = loop.schedule;
+    this.#monitor = monitor;
+    this.#node = node;
+  }
+
+  get status(): LoopStatus {
+    const { isDone, final, batchSize, hasLocalBuffers, schedule } = this;
+    const { sketch, data } = this.mistakes;
+    const { stepSize } = this.#monitor;
+    return {
+      isDone,
+      sketch: sketch.values,
+      final,
+      stepSize,
+      batchSize,
+      hasLocalBuffers,
+      schedule: schedule?.terms ?? null,
+      idle: schedule?.stalls.idle,
+      loadPhase: this.loadPhase,
+      data: data && { samples: data.samples, fields: data.fields },
+    };
+  }
+
+  /** Whether some live peer was already running when this one met it, and so had not waited for it. */
+  get hasMetRunningPeer(): boolean {
+    return this.#node.members.live().some(({ name, status }) => status !== null && !this.#seenWaiting.has(name));
+  }
+
+  /** Whether some peer had a step count before it began to train, which it can only have from a checkpoint. */
+  get hasMetResumingPeer(): boolean {
+    return [...this.#seenWaiting.values()].some((steps) => steps > 0);
+  }
+
+  /** Asks all peers to end their loops. Each of them repeats the request, so that it outlives this peer. */
+  stop(): void {
+    if (this.isDone) return;
+    this.isDone = true;
+    this.#node.announce();
+  }
+
+  /** Call after the steps of a sync have been counted. It ends the run once the swarm has done its work. */
+  advance(steps: number): void {
+    this.schedule?.advance(steps);
+    const { restarted, finishedSite } = this.#monitor;
+    if (this.schedule?.isComplete || restarted?.isOver || finishedSite.isOver) this.stop();
+  }
+
+  /** Call once this peer has joined. A late one has to agree only with the peers that it found running. */
+  onJoined(): void {
+    const names = this.#node.members.live().map(({ name }) => name);
+    this.mistakes.onJoined(this.hasMetRunningPeer ? names.filter((name) => !this.#seenWaiting.has(name)) : names);
+  }
+
+  /** Call after each status message. */
+  check(peer: PeerName): void {
+    const member = this.#node.members.get(peer);
+    const theirs = member?.status?.loop;
+    if (member === undefined || theirs === undefined) return;
+    const { state, samples } = member.status!;
+    if (samples === 0 || state === 'joining' || state === 'ready') this.#seenWaiting.set(peer, samples);
+    if (theirs.isDone) this.stop();
+    this.#monitor.compareWith(member);
+    this.mistakes.compareWith(member);
+  }
+}

@@ -1,0 +1,70 @@
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { ScriptInputs } from '../../../loop/compare/inputs.ts';
+
+const previous = process.cwd();
+let root: string;
+
+function write(name: string, text = `changed ${name}`): void {
+  mkdirSync(dirname(join(root, name)), { recursive: true });
+  writeFileSync(join(root, name), text);
+}
+const inputs = () => new ScriptInputs(['sh', '../project/train.sh', '--data=../named'], 'runs/compare');
+const fingerprint = () => JSON.stringify(inputs().fingerprint);
+
+beforeEach(() => {
+  root = realpathSync(mkdtempSync(join(tmpdir(), 'murmur-inputs-')));
+  write('project/train.sh', `cat '${root}/quoted/rows.csv' $TOY_RATE`);
+  for (const name of ['work/runs/compare/run', 'work/rows.csv', 'quoted/rows.csv', 'named/rows.csv']) write(name, '1');
+  process.chdir(join(root, 'work'));
+});
+afterEach(() => {
+  process.chdir(previous);
+  vi.unstubAllEnvs();
+  rmSync(root, { recursive: true });
+});
+
+test.each([
+  ['project/train.sh', true],
+  ['project/beside.csv', true],
+  ['work/rows.csv', true],
+  ['named/rows.csv', true],
+  ['quoted/rows.csv', true],
+  ['library/model.py', true],
+  ['work/runs/compare/run', false],
+  ['work/.git/index', false],
+  ['work/slurm-1.out', false],
+  ['elsewhere/rows.csv', false],
+])('a change of %s is noticed: %s', (name, isNoticed) => {
+  vi.stubEnv('PYTHONPATH', join(root, 'library'));
+  const before = fingerprint();
+  write(name);
+  expect(fingerprint() !== before).toBe(isNoticed);
+});
+
+test.each([
+  ['TOY_RATE', true],
+  ['TOY_OTHER', false],
+])('a change of the variable %s is noticed: %s', (name, isNoticed) => {
+  const before = fingerprint();
+  vi.stubEnv(name, '2');
+  expect(fingerprint() !== before).toBe(isNoticed);
+});
+
+test('what a run saves is no input, until something else changes it', () => {
+  const [before, run] = [fingerprint(), inputs()];
+  write('work/model.pt', 'weights');
+  run.recordOutputs();
+  expect([run.hasOutputs, run.haveChanged, fingerprint()]).toEqual([true, false, before]);
+  write('work/model.pt');
+  expect(fingerprint()).not.toBe(before);
+});
+
+test('an input that is edited during a run is noticed', () => {
+  const run = inputs();
+  write('work/rows.csv');
+  run.recordOutputs();
+  expect(run.haveChanged).toBe(true);
+});

@@ -1,0 +1,148 @@
+import { randomUUID } from 'node:crypto';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { completedText, type Progress, reachedText } from '../../runner/compare/progress.ts';
+import { cacheKeyOf, KEY_CHARACTERS, RunCache } from '../../runner/compare/run-cache.ts';
+import { fileStamps } from '../../runner/local/file-stamps.ts';
+import { unwritableFolder } from '../../runner/local/run-folder.ts';
+import { manifestDigest } from '../../src/config/run-identity.ts';
+import { linkedAbort } from '../../src/support/linked-abort.ts';
+import { FileLock, LOCK_POLL_MS } from '../../src/system/file-lock.ts';
+import type { Manifest } from '../manifest.ts';
+import type { Scenario } from '../resolver/define-scenario.ts';
+import { startFileOf } from '../resolver/start.ts';
+import { type PreparedRun, prepareScenario } from '../run/prepared-run.ts';
+import type { ScenarioComponents } from '../run/run-scenario.ts';
+import { dataPathsOf } from '../run/stored-run.ts';
+import { type ComparedRun, comparedRunSchema } from './compared-run.ts';
+import type { Contestant } from './contestants.ts';
+import type { Cell } from './measured-run.ts';
+import type { PeerHosts } from './peer-hosts.ts';
+import type { RunQueue } from './run-queue.ts';
+
+/** What all runs of a comparison share. */
+export interface RunContext {
+  readonly components: ScenarioComponents;
+  readonly progress: Progress;
+  readonly queue: RunQueue;
+  /** The runs that have been requested, by their keys. Several searches may need the same run. */
+  readonly requested: Map<string, Promise<CachedRun | null>>;
+  /** The base folder for a relative `data.path`. */
+  readonly working: string;
+  readonly hosts: PeerHosts | null;
+  /** See `RunCache`. */
+  readonly fresh?: boolean;
+}
+
+export interface RunRequest {
+  readonly contestant: Contestant;
+  /** As the contestant has prepared it. */
+  readonly scenario: Scenario;
+  /** The parent of the run's folder. */
+  readonly out: string;
+  readonly label: string;
+}
+
+export type CachedRun = ComparedRun & { readonly manifest: Manifest; readonly folder: string };
+
+/** Returns one run's results: loaded from its folder, or else measured now. Returns null if interrupted. */
+export async function cachedRun(context: RunContext, request: RunRequest): Promise<CachedRun | null> {
+  const { requested, working, progress } = context;
+  try {
+    const run = await prepareQuietly(request.scenario, working);
+    const key = keyOfRun(run, request.contestant.name);
+    if (!requested.has(key)) requested.set(key, findOrMake(context, request, run, key));
+    return await requested.get(key)!;
+  } catch (error) {
+    progress.reportFailure(request.label);
+    throw error;
+  }
+}
+
+/** Other processes may fill the same cache, so a run is locked while it is made. */
+async function findOrMake(
+  context: RunContext,
+  request: RunRequest,
+  run: PreparedRun,
+  key: string,
+): Promise<CachedRun | null> {
+  const { components, progress, queue, fresh } = context;
+  const { out, label, contestant } = request;
+  const { manifest } = run;
+  const cache = new RunCache(out, comparedRunSchema, fresh);
+  const cell = { run, out, name: `seed-${manifest.seed}-${key.slice(0, KEY_CHARACTERS)}` };
+  const lockFile = join(out, `${cell.name}.lock`);
+  const reuse = async () => {
+    const kept = await cache.find(key);
+    if (kept !== null) progress.report(label, resultText(kept.record, manifest), 'cached');
+    return kept && { ...kept.record, manifest, folder: kept.folder };
+  };
+  const make = async () => {
+    const made = await measure(context, contestant, cell);
+    if (made === null) return null;
+    await cache.save(key, made.folder, made.record);
+    progress.report(label, resultText(made.record, manifest), made.record.tookMs);
+    return { ...made.record, manifest, folder: made.folder };
+  };
+  const reuseOrMake = async () => {
+    if (components.interrupt.aborted) return null;
+    const lock = await mkdir(out, { recursive: true })
+      .then(() => FileLock.tryAcquire(lockFile))
+      .catch((error) => Promise.reject(unwritableFolder(out, error)));
+    if (lock === null) return 'locked';
+    try {
+      return (await reuse()) ?? (await make());
+    } finally {
+      await lock.release();
+    }
+  };
+  for (;;) {
+    const result = (await reuse()) ?? (await queue.inTurn(reuseOrMake));
+    if (result !== 'locked') return result;
+    while (!components.interrupt.aborted && (await FileLock.holderOf(lockFile)) !== null)
+      await setTimeout(LOCK_POLL_MS);
+  }
+}
+
+async function measure(
+  { components, queue, hosts }: RunContext,
+  contestant: Contestant,
+  cell: Cell,
+): Promise<{ folder: string; record: ComparedRun } | null> {
+  const { clock } = components;
+  const fromMs = clock.nowMs();
+  // Give the run its own signal, so that its listeners are released when it finishes.
+  const interrupt = linkedAbort(components.interrupt);
+  const surroundings = { ...components, interrupt: interrupt.signal, ...(hosts && { places: hosts.places }) };
+  const count = (await hosts?.count(clock)) ?? null;
+  const running =
+    cell.run.simulation === null
+      ? contestant.run(surroundings, cell, count?.sentBy ?? null)
+      : queue.simulate(cell, interrupt.signal);
+  const result = await running.finally(async () => {
+    interrupt.abort();
+    await count?.end();
+  });
+  const identity = { seed: cell.run.manifest.seed, tookMs: clock.nowMs() - fromMs };
+  return result && { folder: result.folder, record: { ...identity, ...result.measures } };
+}
+
+function resultText({ total, replicas, seconds, bytes }: ComparedRun, { target }: Manifest): string {
+  const scores = replicas.map(({ finalScore }) => finalScore);
+  return target.value === null ? completedText(total.seconds, scores) : reachedText(seconds, bytes);
+}
+
+/** Prepares a run without notes on its initial weights and its ignored settings, which the caller reports once. */
+export async function prepareQuietly(scenario: Scenario, working: string): Promise<PreparedRun> {
+  return { ...(await prepareScenario(scenario, working, await startFileOf(scenario, working, () => {}))), ignored: [] };
+}
+
+/** Hashes everything that determines a run, including its data files, and the machines and links of a simulation. */
+export function keyOfRun({ manifest, simulation, processes }: PreparedRun, system: string): string {
+  const { compression, evaluation, backend } = manifest;
+  const files = fileStamps(dataPathsOf(manifest));
+  // Data that is too large to check counts as changed.
+  const data = files ? [...files] : randomUUID();
+  return cacheKeyOf(manifestDigest(manifest), compression, evaluation, backend, simulation, processes, system, data);
+}

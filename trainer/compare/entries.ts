@@ -1,0 +1,154 @@
+/** Resolves the scenario of each system in a comparison. */
+import { isDeepStrictEqual } from 'node:util';
+import type { ComparedLink } from '../../runner/compare/links.ts';
+import { machinesWith, type StepTime } from '../../runner/compare/step-times.ts';
+import { currentPath } from '../../src/config/former-names.ts';
+import { type Coding, simulationSchema } from '../../src/config/simulation.ts';
+import { dependsOnSeed, openScenarioData } from '../resolver/data.ts';
+import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
+import { withEpochsAsSamples } from '../resolver/epochs.ts';
+import { type IgnoredSettings, ignoredSettings } from '../resolver/ignored-settings.ts';
+import { parseOverride } from '../resolver/overrides.ts';
+import { type ScenarioOverrides, scenarioWithEpochs } from '../run/scenario-of.ts';
+import { type Contestant, ONE_MACHINE } from './contestants.ts';
+
+/** The start of an override for one system, as in `ako:exchange.partitions=8`. */
+export const SCOPE = /^(?:custom:)?([\w-]+):/;
+
+export interface EntryConditions {
+  readonly mode: 'simulated' | 'real' | 'hosts';
+  readonly link: ComparedLink | null;
+  readonly step: StepTime | null;
+  readonly coding?: Coding | undefined;
+  /** Whether `--lengths` replaces the limit. */
+  readonly hasLengths: boolean;
+}
+
+/** One system in one setting. */
+export interface Entry {
+  readonly contestant: Contestant;
+  /** With its overrides and the conditions, but not yet prepared by the contestant. */
+  readonly scenario: Scenario;
+  /** The assignments that apply only to this system, and have an effect. */
+  readonly overrides: readonly string[];
+  readonly ignored: readonly IgnoredSettings[];
+  /** See `System`. */
+  readonly isDeferred: boolean;
+}
+
+/** A scenario with one number of peers, from which each system's is derived. */
+export class ComparedScenario {
+  /** Without any system's own overrides. */
+  readonly common: Scenario;
+  /** Null if the scenario's limit counts samples. */
+  readonly samplesPerEpoch: number | null;
+  readonly #resolve: (own: readonly string[]) => Promise<Scenario>;
+  readonly #set: readonly string[];
+
+  private constructor(
+    common: Scenario,
+    epochs: number | undefined,
+    set: readonly string[],
+    resolve: (own: readonly string[]) => Promise<Scenario>,
+  ) {
+    this.common = common;
+    this.samplesPerEpoch = epochs === undefined ? null : common.limits.samples / epochs;
+    this.#set = set;
+    this.#resolve = resolve;
+  }
+
+  /** Throws like `scenarioOf`. */
+  static async open(
+    source: ScenarioDefinition | string,
+    { set = [], ...flags }: ScenarioOverrides,
+  ): Promise<ComparedScenario> {
+    const read = (own: readonly string[]) =>
+      scenarioWithEpochs(source, { ...flags, set: [...overridesOf(set), ...own] });
+    const written = await read([]);
+    // All seeds get the data of the first, so that they have one test set and one set of columns.
+    const isSeeded = dependsOnSeed(written.data, await openScenarioData(written, process.cwd()));
+    const finish = (scenario: Scenario) => {
+      const data = isSeeded ? { ...scenario.data, seed: scenario.data.seed ?? scenario.seed } : scenario.data;
+      return withEpochsAsSamples({ ...scenario, data }, process.cwd());
+    };
+    const resolved = new Map<string, Promise<Scenario>>();
+    const resolve = (own: readonly string[]) => {
+      const key = JSON.stringify(own);
+      if (!resolved.has(key)) resolved.set(key, read(own).then(finish));
+      return resolved.get(key)!;
+    };
+    return new ComparedScenario(await finish(written), written.limits.epochs, set, resolve);
+  }
+
+  async entryOf(contestant: Contestant, conditions: EntryConditions, isDeferred: boolean): Promise<Entry> {
+    const { name } = contestant;
+    const scoped = overridesOf(this.#set, name);
+    // Only `partial` has defaults that depend on the data.
+    const own = await this.#resolve([`exchange.strategy=${name === 'partial' ? name : 'adaptive'}`, ...scoped]);
+    const scenario = underConditions(own, this.common, conditions);
+    const prepared = await contestant.prepare(scenario, process.cwd());
+    // One machine is expected to differ from the common settings.
+    const common =
+      name === ONE_MACHINE ? [] : overridesOf(this.#set).filter((text) => fieldOf(text) !== 'exchange.strategy');
+    const replaced = [...common, ...scoped].filter((text) => isReplaced(text, prepared, conditions)).map(fieldOf);
+    const unsimulated = conditions.mode === 'simulated' ? prepared : { ...prepared, simulation: own.simulation };
+    const found = ignoredSettings(unsimulated);
+    const others = [...new Set(replaced)].filter((field) => !found.some((each) => covers(each, field)));
+    const ignored = others.length === 0 ? found : [...found, { fields: others, reason: 'in this comparison' }];
+    const overrides = scoped.filter((text) => !ignored.some((each) => covers(each, fieldOf(text))));
+    return { contestant, scenario, overrides, ignored, isDeferred };
+  }
+}
+
+/** Returns the assignments for one system without their scope, or else the common ones. */
+function overridesOf(set: readonly string[], system?: string): string[] {
+  return set.filter((text) => SCOPE.exec(text)?.[1] === system).map((text) => text.replace(SCOPE, ''));
+}
+
+/** Returns the documented name of the field that an assignment sets. */
+export function fieldOf(assignment: string): string {
+  return currentPath(parseOverride(assignment).path).join('.');
+}
+
+/** Whether a flag or the contestant has replaced the value of an assignment. */
+function isReplaced(assignment: string, prepared: Scenario, { step, hasLengths }: EntryConditions): boolean {
+  const { path, value } = parseOverride(assignment);
+  const field = fieldOf(assignment);
+  // These are converted, and so never keep their values.
+  if (field === 'simulation.step.ms') return step !== null;
+  if (field === 'limits.epochs' || field === 'limits.samples') return hasLengths;
+  if (/^(limits\.|simulation\.(evaluationMs|faults)|data\.(path|kind|shards)|compression\.)/.test(field)) return false;
+  const used = currentPath(path).reduce<unknown>((part, key) => (part as Record<string, unknown>)?.[key], prepared);
+  return !isDeepStrictEqual(used, value);
+}
+
+function covers({ fields }: IgnoredSettings, field: string): boolean {
+  return fields.some((each) => `${field}.`.startsWith(`${each}.`));
+}
+
+/** Applies a link and a step time. A system whose batches are larger than the `common` ones takes longer for a step. */
+function underConditions(
+  scenario: Scenario,
+  common: Scenario,
+  { link, step, mode, coding }: EntryConditions,
+): Scenario {
+  if (mode !== 'simulated') {
+    const processes = mode === 'hosts' ? null : scenario.processes;
+    return { ...scenario, control: null, processes, simulation: simulationSchema.parse({}) };
+  }
+  const simulation = { ...scenario.simulation, ...(step && machinesWith(step, scenario.simulation)) };
+  const { ms } = simulation.step;
+  return {
+    ...scenario,
+    control: null,
+    simulation: {
+      ...simulation,
+      coding: coding ?? simulation.coding ?? 'overlapped',
+      links: { ...simulation.links, ...(link && { uplinkMbits: link.mbits, downlinkMbits: link.mbits }) },
+      step: {
+        ...simulation.step,
+        ms: ms === 'measured' ? ms : ms * (scenario.training.batchSize / common.training.batchSize),
+      },
+    },
+  };
+}

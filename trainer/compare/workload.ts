@@ -1,0 +1,170 @@
+import { setMaxListeners } from 'node:events';
+import { join } from 'node:path';
+import { strategies } from '../../peer/strategies/registry.ts';
+import type { ComparedWorkload, GridOptions, TrialPlan } from '../../runner/compare/comparison.ts';
+import { ascending, orDefault } from '../../runner/compare/grid.ts';
+import { parseLinks } from '../../runner/compare/links.ts';
+import { DEFAULT_MINUTES } from '../../runner/compare/more-seeds.ts';
+import { parseSteps } from '../../runner/compare/step-times.ts';
+import { concurrently, inSequence } from '../../runner/compare/tasks.ts';
+import { MIN_RUNS_TO_TRIM } from '../../runner/compare/trimmed-mean.ts';
+import type { Coding } from '../../src/config/simulation.ts';
+import { configError } from '../../src/support/errors.ts';
+import { lookUpRegistered } from '../../src/support/registered.ts';
+import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
+import type { ScenarioComponents } from '../run/run-scenario.ts';
+import type { ScenarioOverrides } from '../run/scenario-of.ts';
+import { prepareQuietly } from './cached-run.ts';
+import { type Contestant, externalContestant, ONE_MACHINE, strategyContestants } from './contestants.ts';
+import { ComparedScenario, SCOPE } from './entries.ts';
+import { type ExternalName, externals, requireExternals } from './external/external-run.ts';
+import { PeerHosts } from './peer-hosts.ts';
+import type { TrainerResults } from './review.ts';
+import { defaultJobs, RunQueue } from './run-queue.ts';
+import { trainerSetting } from './setting.ts';
+import type { TrainerRun } from './trainer-run.ts';
+
+/** The strategies whose peers exchange updates. By default, they are compared with one machine. */
+const exchangingStrategies = [...strategies].filter(([, { isIsolated }]) => !isIsolated).map(([name]) => name);
+
+/** See `CompareOptions`. */
+export interface TrainerCompareOptions extends GridOptions, Pick<ScenarioOverrides, 'backend' | 'set'> {
+  readonly peers?: readonly number[] | undefined;
+  readonly coding?: Coding | undefined;
+  readonly tune?: boolean | undefined;
+  readonly jobs?: number | undefined;
+}
+
+export interface TrainerComparison extends ComparedWorkload<TrainerRun, TrainerResults> {
+  /** The size of the largest swarm. */
+  readonly peers: number;
+}
+
+/** Compares strategies, with one setting per scenario, number of peers, link and step time. Throws CONFIG_INVALID. */
+export async function trainerWorkload(
+  components: ScenarioComponents,
+  sources: readonly (ScenarioDefinition | string)[],
+  options: TrainerCompareOptions,
+): Promise<TrainerComparison> {
+  const { mode = 'simulated', seeds = null, tune, coding, fresh = false, out = 'runs', seed, backend, set } = options;
+  const links = orDefault([...new Set(options.links)].flatMap(parseLinks));
+  const steps = orDefault([...new Set(options.steps)].flatMap(parseSteps));
+  requireMode({ ...options, mode });
+  if (sources.length === 0) throw configError('scenarios', 'the list is empty', 'pass at least one scenario');
+  const overrides = { seed, backend, set, mode: mode === 'simulated' ? mode : 'real' };
+  const scenarios: ComparedScenario[] = [];
+  for (const source of sources)
+    for (const peers of orDefault(ascending(options.peers)))
+      scenarios.push(await ComparedScenario.open(source, { ...overrides, peers: peers ?? undefined }));
+  const commons = scenarios.map(({ common }) => common);
+  const contestants = contestantsOf(options, commons);
+  const folder = join(out, `compare-${[...new Set(commons.map(({ name }) => name))].join('-')}`);
+  const grid = scenarios.flatMap((compared) =>
+    links.flatMap((link) =>
+      steps.map((step) => ({
+        compared,
+        conditions: { mode, link, step, coding, hasLengths: Boolean(options.lengths?.length) },
+      })),
+    ),
+  );
+  const plan: TrialPlan = {
+    seeds,
+    lengths: options.lengths?.length ? ascending(options.lengths) : 'searched',
+    maxMinutes: options.maxMinutes ?? DEFAULT_MINUTES,
+    refines: true,
+    skipsHopeless: seeds === null || seeds >= MIN_RUNS_TO_TRIM,
+  };
+  const working = process.cwd();
+  const runs = await inSequence(commons, (scenario) => prepareQuietly(scenario, working));
+  const jobs = options.jobs ?? Math.min(...runs.map(defaultJobs));
+  const queue = new RunQueue(jobs);
+  return {
+    folder,
+    plan,
+    peers: Math.max(...commons.map(({ peers }) => peers)),
+    systems: grid.length * contestants.length,
+    ...(mode === 'simulated' && { jobs }),
+    async *settings(progress, failed) {
+      const interrupt = AbortSignal.any([components.interrupt, failed]);
+      // Each run that is being made listens to it.
+      setMaxListeners(0, interrupt);
+      const context = {
+        components: { ...components, interrupt },
+        progress,
+        queue,
+        requested: new Map(),
+        working,
+        fresh,
+      };
+      // A failure in one search reaches the others through `failed`.
+      const runTasks = mode === 'simulated' ? concurrently(new AbortController()) : inSequence;
+      const shared = { plan, folder, tune, runTasks, hasPeers: options.peers !== undefined, isSweep: grid.length > 1 };
+      for (const { compared, conditions } of grid) {
+        const first = options.strategies === undefined ? [ONE_MACHINE, swarmStrategyOf(compared.common)] : null;
+        const entries = await inSequence(contestants, (contestant) =>
+          compared.entryOf(contestant, conditions, first?.includes(contestant.name) === false),
+        );
+        const most = Math.max(...entries.map(({ scenario }) => scenario.peers));
+        const hosts = mode === 'hosts' ? await PeerHosts.start(most, conditions.link) : null;
+        try {
+          yield await trainerSetting({ ...context, hosts }, { ...shared, compared, conditions, entries });
+        } finally {
+          await hosts?.close();
+        }
+      }
+    },
+    close: () => queue.close(),
+  };
+}
+
+/** The strategy that a scenario's swarm uses, unless that exchanges nothing. */
+function swarmStrategyOf({ exchange: { strategy, untrusted } }: Scenario): string {
+  if (strategy !== 'none') return strategy;
+  return untrusted ? 'partial' : 'adaptive';
+}
+
+function requireMode({ mode, links = [], steps = [], external = [], coding, jobs }: TrainerCompareOptions): void {
+  if (links.length > 0 && mode === 'real')
+    throw configError(
+      '--links',
+      'link speeds cannot be limited between local processes',
+      'use --mode hosts or simulated',
+    );
+  if (steps.length > 0 && mode !== 'simulated')
+    throw configError('--steps', 'step times can only be set in a simulation', 'use --mode simulated');
+  if (coding !== undefined && mode !== 'simulated')
+    throw configError('--coding', 'applies only to a simulation', 'use --mode simulated');
+  if (jobs !== undefined && mode !== 'simulated')
+    throw configError('--jobs', 'real runs would slow each other down', 'use --mode simulated');
+  if (external.length > 0 && mode === 'simulated')
+    throw configError('--external', 'Python baselines cannot be simulated', 'use --mode real or hosts');
+}
+
+function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scenario[]): Contestant[] {
+  // `adaptive` needs trusted peers. That is an error only if it was requested by name.
+  const isUntrusted = scenarios.some(({ exchange }) => exchange.untrusted);
+  const names = options.strategies ?? [
+    ONE_MACHINE,
+    ...scenarios.map(({ exchange }) => exchange.strategy).filter((name) => !strategies.has(name)),
+    ...exchangingStrategies.filter((name) => name !== 'adaptive' || !isUntrusted),
+  ];
+  const own = [...new Set(names)].map((name) => lookUpRegistered(strategyContestants(), name, '--strategies'));
+  const external = [...new Set(options.external)] as ExternalName[];
+  for (const name of external) lookUpRegistered(new Map(Object.entries(externals)), name, '--external');
+  const twice = external.find((name) => names.includes(name));
+  if (twice !== undefined) throw configError('--external', `a strategy is also named ${twice}`, 'rename that strategy');
+  requireExternals(external);
+  for (const text of options.set ?? []) {
+    const system = SCOPE.exec(text)?.[1];
+    if (system === undefined) continue;
+    if (![...names, ...external].includes(system))
+      throw configError(
+        '--set',
+        `${system} is not among the compared systems`,
+        'correct its name, or add it to --strategies',
+      );
+    if (/^(target\.|(data\.)?seed=)/.test(text.replace(SCOPE, '')))
+      throw configError('--set', 'all systems need the same target and seeds', `remove ${system}:`);
+  }
+  return [...own, ...external.map(externalContestant)];
+}

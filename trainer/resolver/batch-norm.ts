@@ -1,0 +1,42 @@
+import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
+import { configError } from '../../src/support/errors.ts';
+import type { Dataset } from '../data/dataset.ts';
+import { excessSkew } from '../data/sampling/split-shards.ts';
+import { countsBySize, peerShard } from '../learner/peer-shard.ts';
+import { pathsOfShard } from '../learner/run-data.ts';
+import type { Manifest } from '../manifest.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
+
+/** Above this skew, the batches of a shard have other statistics than those with which the model is saved. */
+const MAX_BATCH_NORM_SKEW = 0.25;
+
+/** What decides the labels of the shards. */
+export interface LabeledData extends Pick<Dataset, 'outputShape'> {
+  readonly labels: Int32Array | null;
+}
+
+/**
+ * Throws CONFIG_INVALID if a model with batch norm would train on shards with different classes.
+ *
+ * @param sources The shared training split, or the private one of every site.
+ */
+export function requireEvenBatchStatistics(manifest: Manifest, sources: readonly LabeledData[]): void {
+  const { peers, model, data } = manifest;
+  const isEven = data.shards !== 'own' && !(data.labelsPerPeer ?? data.dirichlet);
+  if (peers === 1 || isEven || !usesBatchStatistics(modelSpecOf(model.topology).layout)) return;
+  const sites = sources.flatMap(({ labels }) => (labels === null ? [] : [[...labels]]));
+  if (sites.length === 0) return;
+  const { outputShape } = sources[0]!;
+  const all = Int32Array.from(sites.flat());
+  const shards = Array.from({ length: peers }, (_, peer) => {
+    if (data.shards === 'own') return Int32Array.from(pathsOfShard(sites, peers, peer).flat());
+    const { indices } = peerShard({ train: { count: all.length, labels: all }, outputShape }, manifest, peer);
+    return Int32Array.from(indices, (index) => all[index]!);
+  });
+  const weightOf = ({ length }: Int32Array) => (countsBySize(manifest) ? length / all.length : 1 / peers);
+  const skew = shards.reduce((sum, own) => sum + weightOf(own) * excessSkew(own, all, outputShape.at(-1)!), 0);
+  if (skew <= MAX_BATCH_NORM_SKEW) return;
+  const problem =
+    'the peers have different classes, so batch norm would see other statistics in training than in inference';
+  throw configError('model', problem, 'replace BatchNormalization with GroupNormalization or LayerNormalization');
+}

@@ -1,0 +1,65 @@
+import type { PeerEvent } from '../../peer/events/events.ts';
+import type { Clock } from '../../src/system/clock.ts';
+import type { Manifest } from '../manifest.ts';
+
+/**
+ * How long to wait for the remaining peers once the run is over, counted from the last sign of progress. It grows with
+ * the number of peers, because they all drain and evaluate at the same time.
+ */
+export const GRACE_MS = 90_000;
+const GRACE_MS_PER_PEER = 4_000;
+/**
+ * The grace period also includes this many evaluations of the whole test set by the slowest peer. Each peer evaluates
+ * both its model file and its local weights, which takes three minutes for four ResNet peers on two cores.
+ */
+const GRACE_EVALUATIONS = 4;
+
+/** Expires if peers are still running well after their run should have ended. */
+export class RunDeadline {
+  /** Whether a peer is finishing because the swarm has reached its target or its sample limit. */
+  isOver = false;
+  cancel = (): void => {};
+  readonly #clock: Clock;
+  readonly #manifest: Manifest;
+  readonly #onExpiry: () => void;
+  /** The size of the test set, relative to the evaluation subset. */
+  #testSetRatio = 1;
+  /** The slowest peer's measured or estimated time to evaluate the whole test set. */
+  #evaluationMs = 0;
+  /** When the time limit of the last peer to start expires. */
+  #dueMs = 0;
+
+  constructor(clock: Clock, manifest: Manifest, onExpiry: () => void) {
+    this.#clock = clock;
+    this.#manifest = manifest;
+    this.#onExpiry = onExpiry;
+  }
+
+  record(event: PeerEvent): void {
+    if (event.type === 'listening') this.restart();
+    if (event.type === 'ready')
+      this.#testSetRatio = Math.max(1, (event.testSamples ?? 0) / this.#manifest.evaluation.samples);
+    if (event.type === 'evaluation')
+      this.#evaluationMs = Math.max(
+        this.#evaluationMs,
+        1000 * event.tookSeconds * (event.whole ? 1 : this.#testSetRatio),
+      );
+    if (event.type === 'finishing') this.isOver ||= event.reason === 'target' || event.reason === 'samples';
+    if (event.type === 'finishing' || event.type === 'finished') this.extend();
+    if (event.type === 'transfer' && event.content === 'residual') this.extend();
+  }
+
+  /** Restarts the time limit. Each peer counts from its own start, which can be long after the first on a busy machine. */
+  restart(): void {
+    this.#dueMs = this.#clock.nowMs() + 1000 * this.#manifest.limits.seconds;
+    this.extend();
+  }
+
+  /** Restarts the grace period. */
+  extend(): void {
+    const leftMs = this.isOver ? 0 : Math.max(0, this.#dueMs - this.#clock.nowMs());
+    const graceMs = GRACE_MS + GRACE_MS_PER_PEER * this.#manifest.peers + GRACE_EVALUATIONS * this.#evaluationMs;
+    this.cancel();
+    this.cancel = this.#clock.after(leftMs + graceMs, this.#onExpiry);
+  }
+}
