@@ -1,5 +1,5 @@
 import type { ScriptResults } from '../loop/compare/results.ts';
-import type { ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
+import type { ScriptScenarioDefinition } from '../loop/script/script-scenario.ts';
 import type { Findings } from '../runner/compare/findings.ts';
 import type { TrainerResults } from '../trainer/compare/review.ts';
 import type { CompareOptions } from './compare-options.ts';

@@ -5,13 +5,14 @@
 
 export type { ScriptResults } from '../loop/compare/results.ts';
 export type { OwnLoopSummary } from '../loop/results/own-loop-summary.ts';
-export type { ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
+export type { ScriptScenarioDefinition } from '../loop/script/script-scenario.ts';
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 export type { Findings, RowResult } from '../runner/compare/findings.ts';
 export type { Verdict } from '../runner/compare/verdict.ts';
 export type { RunEvent } from '../runner/events/event-sink.ts';
 export type { PeerSummary, RunSummary } from '../runner/results/summary/summary.ts';
 export { topK } from '../src/codecs/top-k.ts';
+export type { BackendName } from '../src/config/backends.ts';
 export type {
   PrunerDefinition,
   QuantizerDefinition,
@@ -23,18 +24,18 @@ export type {
 } from '../src/methods/definitions.ts';
 export { type Failure, type FailureCode, MurmurError } from '../src/support/errors.ts';
 export type { Conditions, TrainerResults } from '../trainer/compare/review.ts';
-export type { BackendName } from '../trainer/compute/compute.ts';
 export type { Evaluation } from '../trainer/inference/evaluate-path.ts';
 export { type LayerCalls, type Network, type NetworkNode, network } from '../trainer/models/network.ts';
 export { type TransformerShape, transformer } from '../trainer/models/transformer.ts';
 export type { DataShapes } from '../trainer/models/zoo.ts';
 export { definePruner, defineQuantizer, defineStrategy } from '../trainer/resolver/define-methods.ts';
-export { defineScenario, type ScenarioDefinition } from '../trainer/resolver/define-scenario.ts';
+export type { ScenarioDefinition } from '../trainer/resolver/define-scenario.ts';
 export type { ModelSource } from '../trainer/resolver/schema.ts';
 export * as tf from '../trainer/resolver/tensorflow.ts';
 export type { Summary } from '../trainer/results/trainer-summary.ts';
 export { type ComparisonResult, compare, type ScriptComparisonResult } from './compare.ts';
 export type { CompareOptions } from './compare-options.ts';
+export { defineScenario } from './define-scenario.ts';
 export { AbortError } from './errors.ts';
 export {
   type GenerateOptions,

@@ -1,4 +1,4 @@
-import type { BackendName } from '../trainer/compute/compute.ts';
+import type { BackendName } from '../src/config/backends.ts';
 import type { Evaluation } from '../trainer/inference/evaluate-path.ts';
 import type { TaskName } from '../trainer/tasks/task.ts';
 import { AbortError } from './errors.ts';

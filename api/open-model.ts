@@ -1,5 +1,5 @@
+import type { BackendName } from '../src/config/backends.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import type { BackendName } from '../trainer/compute/compute.ts';
 import type { EvaluateInit } from '../trainer/inference/evaluate-path.ts';
 import type { GenerationSettings } from '../trainer/inference/generate.ts';
 import type { MemorySamples } from '../trainer/inference/memory-samples.ts';

@@ -1,9 +1,9 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import * as z from 'zod';
 import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
+import { backendNames } from '../src/config/backends.ts';
 import { check } from '../src/config/check.ts';
 import { MAX_PEERS } from '../src/config/swarm-config.ts';
-import { backendNames } from '../trainer/compute/compute.ts';
 
 const integer = (min: number, max: number) => z.number().int().min(min).max(max);
 const path = z.string().min(1).meta({ description: 'a path' });

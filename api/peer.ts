@@ -1,5 +1,5 @@
 import type { PeerEvent, PeerReport } from '../peer/events/events.ts';
-import type { BackendName } from '../trainer/compute/compute.ts';
+import type { BackendName } from '../src/config/backends.ts';
 import { AbortError } from './errors.ts';
 
 /** The options of `startPeer`. They correspond to the flags of `murmur peer`. */

@@ -1,5 +1,5 @@
 import type { RunEvent } from '../runner/events/event-sink.ts';
-import type { BackendName } from '../trainer/compute/compute.ts';
+import type { BackendName } from '../src/config/backends.ts';
 import type { ScenarioDefinition } from '../trainer/resolver/define-scenario.ts';
 
 /** A scenario definition, the name of a built-in scenario, or the path of a scenario script. */

@@ -1,5 +1,5 @@
 import type { OwnLoopSummary } from '../loop/results/own-loop-summary.ts';
-import type { ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
+import type { ScriptScenarioDefinition } from '../loop/script/script-scenario.ts';
 import type { Summary } from '../trainer/results/trainer-summary.ts';
 import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioSource } from './run-options.ts';

@@ -3,17 +3,17 @@
 import { requireLogged } from '../loop/results/logged-target.ts';
 import type { OwnLoopSummary } from '../loop/results/own-loop-summary.ts';
 import { reportScript, runScript } from '../loop/run/run-script.ts';
-import { NO_OUTPUT, type ScriptComponents } from '../loop/run/script-run.ts';
+import { NO_OUTPUT, type ScriptComponents } from '../loop/script/script-run.ts';
 import {
+  applyScriptOverrides,
   besideScenario,
   hasCommand,
   resolveScriptScenario,
   type ScriptScenarioDefinition,
-} from '../loop/scenario/script-scenario.ts';
+} from '../loop/script/script-scenario.ts';
 import { given } from '../loop/simulator/simulation-options.ts';
 import { configError, MurmurError } from '../src/support/errors.ts';
 import { loadScenario } from '../trainer/resolver/load.ts';
-import { applyScriptOverrides } from '../trainer/resolver/overrides.ts';
 import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioOptions } from './run-options.ts';
 import { guardCallback } from './support.ts';

@@ -16,7 +16,8 @@ export type { BatchLosses, LossProbe } from '../peer/accumulator/guards/loss-pro
 export type { PeerEvent, PeerReport } from '../peer/events/events.ts';
 export type { CreateLearner, EvaluationScope, Learner, LearnerScores, LocalRound } from '../peer/learner/learner.ts';
 export type { LocalWeights } from '../peer/learner/local-weights.ts';
+export type { SimulateOptions } from '../runner/simulator/simulate-options.ts';
 export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './learner/definition.ts';
 export { type RunPeerOptions, runPeer } from './learner/run-peer.ts';
-export { type SimulateOptions, simulate } from './learner/simulate.ts';
+export { simulate } from './learner/simulate.ts';

@@ -1,6 +1,7 @@
-import { type SimulateOptions, simulate } from '../api/learner/simulate.ts';
+import { simulate } from '../api/learner/simulate.ts';
 import { type SimulateLoopOptions, simulateLoop } from '../loop/simulator/simulate-loop.ts';
 import type { PeerEvent, Progress } from '../peer/events/events.ts';
+import type { SimulateOptions } from '../runner/simulator/simulate-options.ts';
 import { seededRandom } from '../src/support/random.ts';
 
 /** A workload whose steps are noise, which makes every update as large as its plan allows. */

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { besideScenario } from '../loop/scenario/script-scenario.ts';
+import { besideScenario } from '../loop/script/script-scenario.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { type TrainerCompareOptions, trainerWorkload } from '../trainer/compare/workload.ts';

@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
-import type { LoggedTarget } from '../loop/scenario/script-scenario.ts';
 import { type SimulationFlags, withSimulationFlags } from '../loop/simulator/simulation-options.ts';
+import type { LoggedTarget } from '../src/config/metrics.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { parseBudget, parsePeers, parseSeed, parseStepTime, parseUplink } from './flags.ts';
 import { targetOption } from './report.ts';

@@ -1,10 +1,10 @@
 import { multiaddr } from '@multiformats/multiaddr';
 import type { Command } from 'commander';
 import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
+import { type BackendName, backendNames } from '../src/config/backends.ts';
 import { MAX_PEERS } from '../src/config/swarm-config.ts';
 import { configError, MurmurError } from '../src/support/errors.ts';
 import { MAX_TRIALS } from '../trainer/compare/exchange-trials.ts';
-import { type BackendName, backendNames } from '../trainer/compute/compute.ts';
 
 function wrong(field: string, expected: string, text: string, hint: string): MurmurError {
   const problem = `expected ${expected}, got ${JSON.stringify(text)}`;

@@ -1,7 +1,7 @@
 /** `murmur run FOLDER`. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { readStoredScript, SCENARIO_FILE } from '../loop/run/stored-script.ts';
+import { readStoredScript, SCENARIO_FILE } from '../loop/script/stored-script.ts';
 import { compareRepetition } from '../runner/local/run-inputs.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { configError } from '../src/support/errors.ts';

@@ -1,9 +1,9 @@
 import { Command, Option } from 'commander';
 import { directionWarning, parseLoggedTarget } from '../loop/results/logged-target.ts';
 import { scriptWorkload } from '../loop/results/script-workload.ts';
-import type { LoggedTarget } from '../loop/scenario/script-scenario.ts';
 import { reportLogs } from '../runner/results/report-run.ts';
 import type { Workload } from '../runner/results/workload.ts';
+import type { LoggedTarget } from '../src/config/metrics.ts';
 import { trainerWorkload } from '../trainer/results/trainer-workload.ts';
 import { readManifest } from '../trainer/run/manifest-file.ts';
 import { printReport } from './exit-status.ts';

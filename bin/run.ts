@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { besideScenario, type ScriptScenarioDefinition } from '../loop/scenario/script-scenario.ts';
+import { besideScenario, type ScriptScenarioDefinition } from '../loop/script/script-scenario.ts';
 import { given } from '../loop/simulator/simulation-options.ts';
 import { statsOf } from '../runner/local/file-stamps.ts';
 import { type PeerCommand, preparePeerProcess } from '../runner/local/prepared-process.ts';

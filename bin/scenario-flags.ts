@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { BackendName } from '../trainer/compute/compute.ts';
+import type { BackendName } from '../src/config/backends.ts';
 import { backendHelp, collect, parseBackend, parsePeers, parseSeed } from './flags.ts';
 
 /** The flags that override a scenario's fields. Only `murmur run` has `processes`. */

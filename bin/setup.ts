@@ -9,7 +9,7 @@ import { MurmurError } from '../src/support/errors.ts';
 import { proxiedFetch } from '../src/system/proxied-fetch.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import type { NativeBackend } from '../trainer/compute/tensorflow/native-builds.ts';
-import { unsupportedGpuError } from '../trainer/machine/nvidia-gpus.ts';
+import { unsupportedGpuError } from '../trainer/machine/gpu-support.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 import { exitStatus } from './exit-status.ts';
 import { installTensorFlow } from './setup/install-tensorflow.ts';

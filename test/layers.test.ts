@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-/** Each layer imports only itself and the layers before it. */
-const layers = ['src', 'protocols', 'peer', 'trainer', 'scenarios', 'runner', 'api', 'bin'];
+/** Each room imports only itself and the rooms before it. */
+const layers = ['src', 'protocols', 'peer', 'runner', 'trainer', 'loop', 'api', 'scenarios', 'bin'];
 /** The same rule inside `peer/`. */
 const peerLayers = [
   'events',
@@ -22,22 +22,11 @@ const peerLayers = [
   'sync',
   'strategies',
   'learner',
-  'sidecar',
 ];
 /** And inside `runner/`. */
-const runnerLayers = [
-  'events',
-  'local',
-  'keys',
-  'results',
-  'sidecar',
-  'simulator',
-  'compare',
-  'ssh',
-  'script',
-  'trainer',
-  'workloads',
-];
+const runnerLayers = ['events', 'local', 'keys', 'results', 'simulator', 'compare', 'ssh'];
+/** And inside `loop/`. */
+const loopLayers = ['sidecar', 'process', 'client', 'script', 'results', 'simulator', 'run', 'compare'];
 
 /** Files that nothing imports: the commands, the packages' entry points, and the scenarios that are run by name. */
 const entries = (path: string) =>
@@ -103,7 +92,7 @@ describe('layers', () => {
     expect(lost).toEqual([]);
   });
 
-  test('import only what is below them: src <- protocols <- peer <- trainer <- scenarios <- runner <- api <- bin', () => {
+  test(`import only what is below them: ${layers.join(' <- ')}`, () => {
     const upward = sources.flatMap(({ path, imports }) =>
       imports
         .filter((name) => name.endsWith('.ts') && (layerOf(name) < 0 || layerOf(name) > layerOf(path)))
@@ -112,9 +101,24 @@ describe('layers', () => {
     expect(upward).toEqual([]);
   });
 
+  test('keep the own loop from importing the built-in trainer', () => {
+    const crossing = sources.filter(
+      ({ path, imports }) => path.startsWith('loop/') && imports.some((name) => name.startsWith('trainer/')),
+    );
+    expect(crossing.map(({ path }) => path)).toEqual([]);
+  });
+
+  test('keep only scenarios in scenarios/', () => {
+    const others = sources.filter(
+      ({ path, code }) => path.startsWith('scenarios/') && !code.includes('export default defineScenario('),
+    );
+    expect(others.map(({ path }) => path)).toEqual([]);
+  });
+
   test.each([
     ['peer/', peerLayers],
     ['runner/', runnerLayers],
+    ['loop/', loopLayers],
   ])('inside %s import one way', (folder, order) => {
     const rank = (path: string) => order.indexOf(path.split('/')[1]!);
     const inside = sources.filter(({ path }) => path.startsWith(folder));
@@ -183,7 +187,9 @@ describe('layers', () => {
 });
 
 describe('the code in src, apart from src/system, and the math of the trainer are pure', () => {
-  const pure = sources.filter(({ path }) => /^(src\/(?!system)|trainer\/(?!learner|machine))/.test(path));
+  const pure = sources.filter(({ path }) =>
+    /^(src\/(?!system)|trainer\/(?!learner|machine|resolver|run|compare|results|simulator))/.test(path),
+  );
   const importersOf = (...names: string[]) =>
     pure.filter(({ imports }) => imports.some((name) => names.includes(name))).map(({ path }) => path);
 

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import * as z from 'zod';
 import { MAX_LEVELS } from '../src/compression/coded-tensor.ts';
+import { backendNames } from '../src/config/backends.ts';
 import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from '../src/config/swarm-config.ts';
 import type { MethodCode } from '../src/methods/method-code.ts';
-import { backendNames } from './compute/compute.ts';
 import { columnTypesSchema } from './data/tables/column-types.ts';
 
 /** Distillation runs without interruption while the other peers wait for the result, so its length is limited. */

@@ -5,7 +5,7 @@
  * Usage: npx tsx benchmarks/micro/backends.ts [BACKEND] [THREADS]
  */
 
-import type { BackendName } from '../../trainer/compute/compute.ts';
+import type { BackendName } from '../../src/config/backends.ts';
 import { useKernelThreads } from '../../trainer/compute/kernel-set.ts';
 import { setTensorFlowEnvironment } from '../../trainer/machine/tensorflow-home.ts';
 import { median } from './report.ts';

@@ -4,8 +4,9 @@
  * model.
  */
 
+import type { BackendName } from '../../src/config/backends.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import type { BackendName, Compute } from '../../trainer/compute/compute.ts';
+import type { Compute } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { topologyOf, zooNames } from '../../trainer/models/zoo.ts';

@@ -1,5 +1,5 @@
+import type { BackendName } from '../../src/config/backends.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import type { BackendName } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import type { Minibatch } from '../../trainer/data/dataset.ts';
 import { tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';

@@ -5,8 +5,8 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import type { BackendName } from '../../src/config/backends.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import type { BackendName } from '../../trainer/compute/compute.ts';
 import { median, type Row } from './report.ts';
 import { zooStep } from './steps.ts';
 

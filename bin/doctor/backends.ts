@@ -1,12 +1,13 @@
+import { type BackendName, backendNames } from '../../src/config/backends.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { failedTrial } from '../../trainer/compute/backend-selection.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
-import { type BackendName, backendNames, hasDeviceMemory, isGpu } from '../../trainer/compute/compute.ts';
+import { hasDeviceMemory, isGpu } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
-import { unsupportedGpuError } from '../../trainer/machine/nvidia-gpus.ts';
+import { unsupportedGpuError } from '../../trainer/machine/gpu-support.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 import { initialParameters } from '../../trainer/models/initial-parameters.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { join as joinWords, quote } from 'shlex';
-import { interruptedEarly } from '../../loop/run/script-run.ts';
+import { interruptedEarly } from '../../loop/script/script-run.ts';
 import { namesIn } from '../../runner/local/file-stamps.ts';
 import { withFolderLock } from '../../runner/local/folder-lock.ts';
 import { RunFolder } from '../../runner/local/run-folder.ts';

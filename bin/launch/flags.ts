@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
 import { drawSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { readGivenKey, readRunKey } from '../../runner/keys/run-key.ts';
 import { FIRST_PORT } from '../../runner/local/launcher-environment.ts';
 import { hostsOfPeers } from '../../runner/ssh/hosts-file.ts';
 import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
 import { MAX_COPY_BYTES } from '../../runner/ssh/uploads.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { configError, MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
 import { quote } from 'shlex';
 import { launchedScript } from '../../loop/run/launched-script.ts';
-import { REMIND_AFTER_MS } from '../../loop/run/script-run.ts';
-import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../loop/scenario/script-scenario.ts';
+import { REMIND_AFTER_MS } from '../../loop/script/script-run.ts';
+import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../loop/script/script-scenario.ts';
 import { given } from '../../loop/simulator/simulation-options.ts';
 import { packArchive } from '../../runner/ssh/agent/archive.ts';
 import { readLaunchRecord } from '../../runner/ssh/launch-record.ts';

@@ -1,9 +1,8 @@
 import { constants, statSync } from 'node:fs';
 import type { Command } from 'commander';
-import { hasCommand, type ScriptScenarioDefinition } from '../../loop/scenario/script-scenario.ts';
+import { applyScriptOverrides, hasCommand, type ScriptScenarioDefinition } from '../../loop/script/script-scenario.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { builtInNames, loadScenario } from '../../trainer/resolver/load.ts';
-import { applyScriptOverrides } from '../../trainer/resolver/overrides.ts';
 
 /** Returns a script's scenario, or null if the arguments are meant for the built-in trainer. Throws CONFIG_INVALID. */
 export async function scriptIn(

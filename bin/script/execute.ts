@@ -1,6 +1,6 @@
 import { reportScript, runScript } from '../../loop/run/run-script.ts';
-import type { ScriptComponents } from '../../loop/run/script-run.ts';
-import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../loop/scenario/script-scenario.ts';
+import type { ScriptComponents } from '../../loop/script/script-run.ts';
+import { resolveScriptScenario, type ScriptScenarioDefinition } from '../../loop/script/script-scenario.ts';
 import { INTERRUPTED } from '../../runner/results/workload.ts';
 import { exitStatus, printReport } from '../exit-status.ts';
 import { printNotice } from '../output.ts';

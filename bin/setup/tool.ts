@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
+import type { BackendName } from '../../src/config/backends.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import type { BackendName } from '../../trainer/compute/compute.ts';
 
 /** How much of a tool's output is kept for the error message. */
 const KEPT_OUTPUT_BYTES = 4096;

@@ -6,8 +6,8 @@ import { createFreshFolder, RunFolder, safeName } from '../../runner/local/run-f
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { type ReportedScript, reportScript, runScript } from '../run/run-script.ts';
-import { NO_OUTPUT, type ScriptComponents } from '../run/script-run.ts';
-import type { ScriptScenario } from '../scenario/script-scenario.ts';
+import { NO_OUTPUT, type ScriptComponents } from '../script/script-run.ts';
+import type { ScriptScenario } from '../script/script-scenario.ts';
 import { setupOf, stepMsOf } from '../simulator/simulate-script.ts';
 import { ScriptInputs } from './inputs.ts';
 

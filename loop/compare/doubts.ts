@@ -4,8 +4,8 @@ import type { Doubt, MeasuredSystem } from '../../runner/compare/comparison.ts';
 import { shortfallOf } from '../../runner/compare/crossing.ts';
 import { mainResultOf } from '../../runner/compare/rows.ts';
 import { MAX_STAMPED_FILES } from '../../runner/local/file-stamps.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { formatCount } from '../../src/support/format.ts';
-import type { LoggedTarget } from '../scenario/script-scenario.ts';
 import type { MeasuredScript } from './measure-script.ts';
 
 /** IID shards have less skew than this in the mean of a run, although they may have more at its start. */

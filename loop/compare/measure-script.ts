@@ -8,8 +8,8 @@ import { overPeers, sum } from '../../runner/results/report/over-peers.ts';
 import { endingOf } from '../../runner/results/summary/endings.ts';
 import { loggedPoints } from '../../runner/results/summary/logged-values.ts';
 import { spread } from '../../runner/results/summary/summary.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { POOLED_PREFIX, SITE_PREFIX } from '../../src/support/score-names.ts';
-import type { LoggedTarget } from '../scenario/script-scenario.ts';
 import type { CachedScript } from './cached-run.ts';
 
 /** Scores of one model on one data set differ by less than this fraction, even on a GPU. */

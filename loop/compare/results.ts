@@ -2,8 +2,8 @@ import type { MeasuredSystem } from '../../runner/compare/comparison.ts';
 import type { SpeedUp } from '../../runner/compare/contrast.ts';
 import { mainResultOf } from '../../runner/compare/rows.ts';
 import { spread } from '../../runner/results/summary/summary.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { ScriptSimulation } from '../../src/config/simulation.ts';
-import type { LoggedTarget } from '../scenario/script-scenario.ts';
 import type { MeasuredScript } from './measure-script.ts';
 
 /** The keys of `compare.json` that only a script has. */

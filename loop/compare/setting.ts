@@ -7,7 +7,7 @@ import { completedText, type Progress, reachedText } from '../../runner/compare/
 import { goalText } from '../../runner/results/summary/logged-values.ts';
 import { CODING_TEXTS, describeFaults, rangeText } from '../../runner/results/summary/simulation-lines.ts';
 import { requireLogged } from '../results/logged-target.ts';
-import { runNameOf, type ScriptScenario } from '../scenario/script-scenario.ts';
+import { runNameOf, type ScriptScenario } from '../script/script-scenario.ts';
 import { DEFAULT_SEED } from '../simulator/simulate-script.ts';
 import { cachedScript, type ScriptContext } from './cached-run.ts';
 import { type Assumptions, doubtsOf, warningsOf } from './doubts.ts';

@@ -1,5 +1,5 @@
 import { type ExchangeEstimate, estimateOf, MANY_PEERS } from '../../peer/planner/estimate.ts';
-import type { StreamCosts } from '../../peer/planner/round-plan.ts';
+import { referenceCosts } from '../../peer/planner/reference-costs.ts';
 import { planStream } from '../../peer/planner/stream-plan.ts';
 import { relativeTime, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import { sidecarLimits } from '../sidecar/sidecar-config.ts';
@@ -13,9 +13,6 @@ const BASE_BYTES = 140e6;
 const THREAD_BYTES = 30e6;
 /** More cores or peers are not needed if they would save less than this fraction of the time to a result. */
 const NEGLIGIBLE_GAIN = 0.05;
-/** A sidecar's milliseconds per parameter on one core of 2 GHz: a rough fit to the benchmarks `sidecar-speed` and `gpu`. */
-const COPY_MS = 12e-6;
-const ENCODING_MS = 5e-6;
 
 export interface LoopSetup {
   readonly parameters: number;
@@ -40,11 +37,6 @@ export interface LoopEstimate extends ExchangeEstimate {
   readonly threads: number;
   /** The cores beyond which more gain little, including one for the loop. */
   readonly neededCores: number;
-}
-
-/** Returns the costs of a sidecar on one slow core. */
-export function referenceCosts(parameters: number): StreamCosts {
-  return { copyMs: COPY_MS * parameters, encodingMs: ENCODING_MS * parameters };
 }
 
 /** Returns what the planner would choose in the middle of a run on a GPU, if the host has slow cores. */

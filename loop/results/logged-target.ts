@@ -1,9 +1,9 @@
 import { type EvaluationPoint, RunMetrics } from '../../runner/events/run-metrics.ts';
 import type { MergedLogs } from '../../runner/results/logs/merge-logs.ts';
 import { loggedNames, peersLogging } from '../../runner/results/summary/logged-values.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { isLowerBetter, knownGreaterIsBetter, POOLED_PREFIX } from '../../src/support/score-names.ts';
-import type { LoggedTarget } from '../scenario/script-scenario.ts';
 
 /** Parses `NAME=VALUE`, `NAME<=VALUE` or `NAME>=VALUE`. Throws CONFIG_INVALID. */
 export function parseLoggedTarget(text: string): LoggedTarget {

@@ -4,7 +4,7 @@ import { loggedNames, peersLogging } from '../../runner/results/summary/logged-v
 import type { SimulatedSetup } from '../../runner/results/summary/simulation-lines.ts';
 import type { RunSummary, Spread } from '../../runner/results/summary/summary.ts';
 import { spread, summarizeRun } from '../../runner/results/summary/summary.ts';
-import type { LoggedTarget } from '../scenario/script-scenario.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { findTargetReached, preferringPooled } from './logged-target.ts';
 
 /** The results of a user's own training loop, as written to `summary.json`. One optimizer step counts as one sample. */

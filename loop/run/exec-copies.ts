@@ -9,10 +9,16 @@ import { Supervisor } from '../../runner/local/supervisor.ts';
 import { AppendedLog } from '../../runner/results/sinks/appended-log.ts';
 import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
-import type { ScriptScenario } from '../scenario/script-scenario.ts';
-import { type Copy, startCopy } from './copy.ts';
-import { copyEnvironments } from './copy-environments.ts';
-import { exitedEarly, interruptedEarly, REMIND_AFTER_MS, type ScriptComponents, type ScriptRun } from './script-run.ts';
+import { type Copy, startCopy } from '../script/copy.ts';
+import { copyEnvironments } from '../script/copy-environments.ts';
+import {
+  exitedEarly,
+  interruptedEarly,
+  REMIND_AFTER_MS,
+  type ScriptComponents,
+  type ScriptRun,
+} from '../script/script-run.ts';
+import type { ScriptScenario } from '../script/script-scenario.ts';
 
 const POLL_INTERVAL_MS = 200;
 /** How long a copy has to exit after it is asked to stop. */

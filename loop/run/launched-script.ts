@@ -4,8 +4,8 @@ import { sourceDigest } from '../../runner/ssh/agent/check-script.ts';
 import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import { RESUMED_VARIABLE } from '../../src/system/supervision.ts';
 import { RUN_PLACEHOLDER } from '../process/loop-options.ts';
-import { runNameOf, type ScriptScenario } from '../scenario/script-scenario.ts';
-import { copyVariables } from './copy-environments.ts';
+import { copyVariables } from '../script/copy-environments.ts';
+import { runNameOf, type ScriptScenario } from '../script/script-scenario.ts';
 
 /** @param workdir The script's folder on the hosts, or null for the default. */
 export function launchedScript(scenario: ScriptScenario, workdir: string | null): LaunchedWorkload {

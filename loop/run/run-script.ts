@@ -2,13 +2,14 @@ import type { MergedLogs } from '../../runner/results/logs/merge-logs.ts';
 import { readRun } from '../../runner/results/logs/read-run.ts';
 import type { ReportedRun } from '../../runner/results/report-run.ts';
 import { writeReport, writeSummary } from '../../runner/results/report-run.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import type { OwnLoopSummary } from '../results/own-loop-summary.ts';
 import { scriptWorkload } from '../results/script-workload.ts';
-import type { LoggedTarget, ScriptScenario } from '../scenario/script-scenario.ts';
+import { datedNameOf, inRunFolder, type ScriptComponents, type ScriptRun } from '../script/script-run.ts';
+import type { ScriptScenario } from '../script/script-scenario.ts';
+import { storeScript } from '../script/stored-script.ts';
 import { execCopies } from './exec-copies.ts';
-import { datedNameOf, inRunFolder, type ScriptComponents, type ScriptRun } from './script-run.ts';
-import { storeScript } from './stored-script.ts';
 
 /** A run of a script with its summary and its report. */
 export interface ReportedScript extends ReportedRun<OwnLoopSummary> {

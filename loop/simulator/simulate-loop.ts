@@ -1,7 +1,7 @@
 import type * as z from 'zod';
-import { resolveSimulation, type SimulateOptions } from '../../api/learner/simulate.ts';
 import { type Links, linksOf } from '../../protocols/transports/simulated/link-settings.ts';
 import { faultsOf } from '../../runner/simulator/faults.ts';
+import { resolveSimulation, type SimulateOptions } from '../../runner/simulator/simulate-options.ts';
 import { check } from '../../src/config/check.ts';
 import { machinesOf, simulationSchema } from '../../src/config/simulation.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';

@@ -3,9 +3,9 @@ import type { RunFolder } from '../../runner/local/run-folder.ts';
 import type { SimulatedSetup } from '../../runner/results/summary/simulation-lines.ts';
 import { spread } from '../../runner/results/summary/summary.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
-import { exitedEarly, interruptedEarly, type ScriptComponents, type ScriptRun } from '../run/script-run.ts';
-import { storeScenario } from '../run/stored-script.ts';
-import type { ScriptScenario } from '../scenario/script-scenario.ts';
+import { exitedEarly, interruptedEarly, type ScriptComponents, type ScriptRun } from '../script/script-run.ts';
+import type { ScriptScenario } from '../script/script-scenario.ts';
+import { storeScenario } from '../script/stored-script.ts';
 import { ScriptSimulator } from './script-simulator.ts';
 
 /** The first steps compile and allocate. */

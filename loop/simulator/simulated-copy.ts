@@ -10,7 +10,7 @@ import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { failureLine } from '../process/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../process/simulator-proxy.ts';
-import { type Copy, type CopyInit, startCopy } from '../run/copy.ts';
+import { type Copy, type CopyInit, startCopy } from '../script/copy.ts';
 import { ClientConnection } from './client-connection.ts';
 
 /** The path of a Unix socket has at most 103 bytes. */

@@ -1,6 +1,6 @@
 import type { Coding } from '../../src/config/simulation.ts';
 import { BYTES_PER_MBIT } from '../../src/support/units.ts';
-import type { ScriptScenarioDefinition } from '../scenario/script-scenario.ts';
+import type { ScriptScenarioDefinition } from '../script/script-scenario.ts';
 
 export interface SimulationFlags {
   /** In milliseconds, like `latency`. */

@@ -1,5 +1,5 @@
 import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
-import { SKEWED_LABELS } from '../sync/rule/shard-conflict.ts';
+import { SKEWED_LABELS } from '../planner/label-skew.ts';
 
 /** With IID shards and up to this many peers, the residual alone does at least as well as the recent steps. */
 const RESIDUAL_MEMBERS = 8;

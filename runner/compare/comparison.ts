@@ -1,4 +1,4 @@
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { RunWarning } from '../events/run-warnings.ts';
 import type { Point } from '../results/report/curves.ts';
 import type { Progress } from './progress.ts';

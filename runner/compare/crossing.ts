@@ -1,4 +1,4 @@
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Point } from '../results/report/curves.ts';
 import { sum } from '../results/report/over-peers.ts';
 import { spread } from '../results/summary/summary.ts';

@@ -1,4 +1,4 @@
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Point } from '../results/report/curves.ts';
 import type { Comparison, MeasuredSystem, ReplicaResult, Run, Trial } from './comparison.ts';
 import { NOISE_DEVIATIONS, shortfallOf } from './crossing.ts';

@@ -1,5 +1,5 @@
 /** Makes the runs of one system with one seed. */
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { spread } from '../results/summary/summary.ts';
 import type { LengthRange, ReplicaResult, Run, Trial } from './comparison.ts';
 import { NOISE_DEVIATIONS, shortfallOf } from './crossing.ts';

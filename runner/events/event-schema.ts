@@ -9,8 +9,8 @@ import {
 } from '../../peer/events/events.ts';
 import { paths } from '../../protocols/network.ts';
 import { trafficKinds } from '../../protocols/traffic.ts';
+import { backendNames } from '../../src/config/backends.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
-import { backendNames } from '../../trainer/compute/compute.ts';
 
 /** A string in a peer's event. The whole line is already limited in size. */
 const text = z.string().max(10_000);

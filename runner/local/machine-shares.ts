@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
-import { computeGpus } from '../../trainer/machine/nvidia-gpus.ts';
 import { gpuShare, parseVisibleDevices } from './gpu-assignment.ts';
+import { computeGpus } from './nvidia-gpus.ts';
 
 /** By default, JAX and TensorFlow reserve most of a GPU's memory at their first operation. */
 const WITHOUT_PREALLOCATION = { XLA_PYTHON_CLIENT_PREALLOCATE: 'false', TF_FORCE_GPU_ALLOW_GROWTH: 'true' };

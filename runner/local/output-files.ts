@@ -1,22 +1,8 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { backUpFile, hashOf, hashOfFile } from '../../src/system/backup.ts';
+import { backUpFile, hashOf } from '../../src/system/backup.ts';
 import { type FileContent, requireReplaceable, saveFiles, writeFailure } from '../../src/system/save-files.ts';
-import { START_FILE } from '../../trainer/resolver/manifest.ts';
 
 const OUT = '--out';
-
-/**
- * Writes the initial weights into a manifest's folder and returns the file name. If the default name is taken by other
- * weights, a hash is added to it. Throws CONFIG_INVALID.
- */
-export async function writeInitialWeights(folder: string, content: Uint8Array): Promise<string> {
-  const [usual, hash] = [join(folder, START_FILE), hashOf(content)];
-  requireReplaceable(usual, { field: OUT });
-  const name = !existsSync(usual) || hashOfFile(usual) === hash ? START_FILE : `start-${hash}.mur`;
-  await writeFileAt(join(folder, name), content);
-  return name;
-}
 
 /**
  * Backs up a file that is about to be overwritten with different content, because running peers may still need it.

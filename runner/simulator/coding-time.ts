@@ -1,11 +1,15 @@
-import { referenceCosts } from '../../loop/process/estimate-loop.ts';
-import type { Activity } from '../../loop/sidecar/sidecar.ts';
+import type { ExchangeEstimate } from '../../peer/planner/estimate.ts';
+import { referenceCosts } from '../../peer/planner/reference-costs.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import { sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import type { Coding } from '../../src/config/simulation.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 
-export type SyncActivity = Pick<Activity, 'estimate' | 'peersInReach'>;
+export interface SyncActivity {
+  readonly estimate?: ExchangeEstimate | null;
+  /** Includes this peer. */
+  readonly peersInReach: number;
+}
 
 /** Returns the time that a sidecar needs for one sync of its current plan, including the updates that it receives. */
 export function syncWorkMs(activity: SyncActivity, parameters: number, streamCosts: StreamCosts): number {

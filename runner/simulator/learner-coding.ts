@@ -1,6 +1,6 @@
-import { referenceCosts } from '../../loop/process/estimate-loop.ts';
 import type { SendCall } from '../../peer/learner/learner-calls.ts';
 import type { StepsRequest, StepsResult } from '../../peer/learner/learner-runner.ts';
+import { referenceCosts } from '../../peer/planner/reference-costs.ts';
 import { streamCodingCost } from '../../peer/planner/round-plan.ts';
 import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';

@@ -1,4 +1,4 @@
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Workload } from '../results/workload.ts';
 import type { Invocation, Job, ReadyHost } from './agent/protocol.ts';
 

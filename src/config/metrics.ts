@@ -37,3 +37,11 @@ export function merit(score: number, metric: MetricName): number {
 export function reaches(scores: Scores, { metric, value }: Target): boolean {
   return value !== null && merit(scores[metric] ?? Number.NaN, metric) >= merit(value, metric);
 }
+
+/** A target for a value that a user's own training loop logs. */
+export interface LoggedTarget {
+  /** The name passed to `swarm.log`. */
+  readonly metric: string;
+  readonly value: number;
+  readonly better: 'lower' | 'higher';
+}

@@ -4,7 +4,7 @@ import { markdownTable, withBlock } from '../../benchmarks/blocks.ts';
 import * as cli from '../../bin/commands.ts';
 import { explain } from '../../bin/exit-status.ts';
 import { programFor } from '../../bin/program.ts';
-import { scriptScenarioSchema } from '../../loop/scenario/script-scenario.ts';
+import { scriptScenarioSchema } from '../../loop/script/script-scenario.ts';
 import { type SchemaNode, schemaNode } from '../../src/config/check.ts';
 import { type Failure, MurmurError } from '../../src/support/errors.ts';
 import { PEER_WARNINGS, RUN_WARNINGS, type WarningKind } from '../../src/support/warnings.ts';
@@ -123,7 +123,7 @@ function errorTable(): string {
 function apiSections(): string {
   const printed = new Set<string>();
   const sections = Object.entries(ENTRY_POINTS).map(([specifier, module]) => {
-    const exports = reExportsOf(module);
+    const exports = reExportsOf(module).toSorted((a, b) => a.name.localeCompare(b.name, 'en'));
     const declarations = exports
       .filter(({ name }) => !OMITTED_TYPES.includes(name))
       .map(declarationOf)

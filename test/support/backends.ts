@@ -1,7 +1,7 @@
 import { describe, type TestOptions } from 'vitest';
+import { type BackendName, backendNames } from '../../src/config/backends.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
-import { type BackendName, backendNames } from '../../trainer/compute/compute.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 
 // The tests compare backends to the precision of float32.

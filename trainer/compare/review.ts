@@ -1,8 +1,8 @@
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
 import type { MeasuredSystem, Review, TrialPlan } from '../../runner/compare/comparison.ts';
 import { costOf, type Row, rowsOf } from '../../runner/compare/rows.ts';
 import { type Estimate, trimmedMean } from '../../runner/compare/trimmed-mean.ts';
 import { CODING_TEXTS } from '../../runner/results/summary/simulation-lines.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { formatList } from '../../src/support/format.ts';
 import { ignoredText } from '../resolver/ignored-settings.ts';
 import { ONE_MACHINE } from './contestants.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
 import { usedExchangeSettings } from '../../peer/strategies/exchange-settings.ts';
 import type { Setting, System, TrialPlan } from '../../runner/compare/comparison.ts';
 import type { RunTasks } from '../../runner/compare/tasks.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { metrics } from '../../src/config/metrics.ts';
 import { budgetOf, describeBudget } from '../compression/model/budget.ts';
 import type { Manifest } from '../manifest.ts';

@@ -1,7 +1,7 @@
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
 import { strategyOf } from '../../peer/strategies/registry.ts';
 import type { ReplicaResult, Run } from '../../runner/compare/comparison.ts';
 import { shortfallOf } from '../../runner/compare/crossing.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Manifest } from '../manifest.ts';
 import type { CachedRun } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';

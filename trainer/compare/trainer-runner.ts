@@ -1,4 +1,3 @@
-import type { LoggedTarget } from '../../loop/scenario/script-scenario.ts';
 import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
 import { allStrategies } from '../../peer/strategies/registry.ts';
 import type { LengthRange, Runner, Setting, Trial, TrialPlan } from '../../runner/compare/comparison.ts';
@@ -6,6 +5,7 @@ import { shortfallOf } from '../../runner/compare/crossing.ts';
 import { candidateLengths, placeOf } from '../../runner/compare/length-search.ts';
 import { lengthText } from '../../runner/compare/setting-runs.ts';
 import { Interrupted, type RunTasks } from '../../runner/compare/tasks.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
 import { peersCounted } from '../resolver/manifest.ts';
 import { type CachedRun, cachedRun, type RunContext } from './cached-run.ts';

@@ -1,6 +1,7 @@
+import type { BackendName } from '../../src/config/backends.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Topology } from '../models/model-spec.ts';
-import { type BackendName, isGpu } from './compute.ts';
+import { isGpu } from './compute.ts';
 
 /** The result of testing a backend. An `absent` backend is not installed, and is skipped silently. */
 export type Trial =

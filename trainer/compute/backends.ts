@@ -1,6 +1,6 @@
 import { enableProdMode, getBackend, setBackend } from '@tensorflow/tfjs-core';
+import { type BackendName, backendNames } from '../../src/config/backends.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
-import { type BackendName, backendNames } from './compute.ts';
 import { loadKernels, useKernels } from './kernel-set.ts';
 import { NATIVE_ENGINE } from './tensorflow/native-builds.ts';
 import { loadNativeTensorFlow } from './tensorflow/native-tensorflow.ts';

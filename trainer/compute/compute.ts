@@ -1,4 +1,5 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
+import type { BackendName } from '../../src/config/backends.ts';
 import type { Scores } from '../../src/config/metrics.ts';
 import type { Layout } from '../../src/config/variable-layout.ts';
 import type { Minibatch } from '../data/dataset.ts';
@@ -46,10 +47,6 @@ export interface LayerInputs {
  * @param variables One for each tensor of the layout.
  */
 export type Differentiate = (variables: readonly Tensor[], batch: Minibatch) => [loss: Tensor, ...gradients: Tensor[]];
-
-/** All backends, in order of preference. */
-export const backendNames = ['tensorflow-gpu', 'webgpu', 'native', 'tensorflow', 'wasm', 'cpu'] as const;
-export type BackendName = (typeof backendNames)[number];
 
 /** The default backend of a simulation. Single-threaded WebAssembly gives the same bits on every machine. */
 export const REPRODUCIBLE_BACKEND: BackendName = 'wasm';

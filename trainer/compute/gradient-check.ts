@@ -1,7 +1,7 @@
+import type { BackendName } from '../../src/config/backends.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { initialParameters } from '../models/initial-parameters.ts';
 import { network } from '../models/network.ts';
-import type { BackendName } from './compute.ts';
 import { createCompute } from './tensorflow/tensorflow-compute.ts';
 
 /** It allows for TF32, NVIDIA's default since the RTX 30, which keeps about three digits of a product's operands. */

@@ -1,8 +1,8 @@
+import type { BackendName } from '../../src/config/backends.ts';
 import { storedDataKind } from '../../src/config/former-names.ts';
 import type { Scores } from '../../src/config/metrics.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
-import type { BackendName } from '../compute/compute.ts';
 import { lossMessages } from '../data/data-loss.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { findImageColumn } from '../data/images/image-metadata.ts';

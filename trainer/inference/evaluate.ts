@@ -1,8 +1,9 @@
+import type { BackendName } from '../../src/config/backends.ts';
 import { type MetricName, merit, type Scores } from '../../src/config/metrics.ts';
 import type { TensorSlot } from '../../src/config/variable-layout.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
-import type { BackendName, Compute } from '../compute/compute.ts';
+import type { Compute } from '../compute/compute.ts';
 import { requireMatchingShapes } from '../data/check-sample-shape.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
 import { type EvaluationSamples, evaluationSamples } from '../data/sampling/evaluation-samples.ts';

@@ -1,6 +1,6 @@
+import type { BackendName } from '../../src/config/backends.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
-import type { BackendName } from '../compute/compute.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { inputsOf } from '../data/tables/table-samples.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';

@@ -1,13 +1,14 @@
 import { strategyOf } from '../../peer/strategies/registry.ts';
+import { assignedGpu } from '../../runner/local/nvidia-gpus.ts';
+import type { BackendName } from '../../src/config/backends.ts';
 import { trainableLayout } from '../../src/config/variable-layout.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
 import { hostMemory } from '../../src/system/host-memory.ts';
-import { type BackendName, isGpu } from '../compute/compute.ts';
+import { isGpu } from '../compute/compute.ts';
 import type { Manifest } from '../manifest.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
-import { assignedGpu } from './nvidia-gpus.ts';
 
 /** Refuses a model that cannot fit, before anything of its size is allocated. */
 

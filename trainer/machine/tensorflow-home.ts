@@ -4,9 +4,10 @@ import { homedir } from 'node:os';
 import { extname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { gpuForRank, parseVisibleDevices, processesOnGpu } from '../../runner/local/gpu-assignment.ts';
+import { computeGpus, GPU_PROCESSES_VARIABLE } from '../../runner/local/nvidia-gpus.ts';
 import type { ProbeRequest, Trial } from '../compute/backend-selection.ts';
 import { locateBuild, nativeEnvironment } from '../compute/tensorflow/native-builds.ts';
-import { computeGpus, GPU_PROCESSES_VARIABLE, runsTensorFlow } from './nvidia-gpus.ts';
+import { runsTensorFlow } from './gpu-support.ts';
 
 /** Generous, because a driver may need to compile kernels for a new GPU. A slower probe is treated as hung. */
 const PROBE_TIMEOUT_MS = 120_000;

@@ -1,9 +1,4 @@
 import type * as z from 'zod';
-import {
-  hasCommand,
-  resolveScriptScenario,
-  type ScriptScenarioDefinition,
-} from '../../loop/scenario/script-scenario.ts';
 import { withExchangeDefaults } from '../../peer/strategies/exchange-defaults.ts';
 import { check, isSection } from '../../src/config/check.ts';
 import { withCurrentNames } from '../../src/config/former-names.ts';
@@ -66,18 +61,6 @@ export type ScenarioDefinition = Omit<ScenarioInput, WidenedField> & {
 };
 /** A scenario with every default filled in. */
 export type Scenario = z.output<typeof scenarioSchema>;
-
-/**
- * Validates a scenario and returns it unchanged, to be a script's default export. Defaults are filled in later, because
- * some depend on command-line overrides. Throws CONFIG_INVALID.
- */
-export function defineScenario(definition: ScriptScenarioDefinition): ScriptScenarioDefinition;
-export function defineScenario(definition: ScenarioDefinition): ScenarioDefinition;
-export function defineScenario(definition: ScenarioDefinition | ScriptScenarioDefinition): typeof definition {
-  if (hasCommand(definition)) resolveScriptScenario(definition);
-  else resolveScenario(definition);
-  return definition;
-}
 
 /** Validates a definition and fills in its defaults. Throws CONFIG_INVALID. */
 export function resolveScenario(definition: unknown): Scenario {

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ignoredExchangeSettings } from '../../peer/strategies/exchange-settings.ts';
 import { DEFAULT_QUANTIZER, quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
 import { currentPath } from '../../src/config/former-names.ts';
+import type { Override } from '../../src/config/overrides.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatCount, formatList } from '../../src/support/format.ts';
 import { SMALL_TENSOR_SIZE } from '../compression/model/codebooks.ts';
@@ -14,7 +15,6 @@ import { modelSpecOf } from '../models/model-spec.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
 import { compressorsOf } from './define-methods.ts';
 import type { Scenario } from './define-scenario.ts';
-import type { Override } from './overrides.ts';
 import { scenarioSchema } from './schema.ts';
 
 export interface IgnoredSettings {

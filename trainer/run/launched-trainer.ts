@@ -4,7 +4,7 @@ import { dataFingerprint } from '../../runner/local/data-fingerprint.ts';
 import { FILES, pathFromHome } from '../../runner/ssh/agent/protocol.ts';
 import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import type { WorkingCopy } from '../../runner/ssh/uploads.ts';
-import type { BackendName } from '../compute/compute.ts';
+import type { BackendName } from '../../src/config/backends.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { pathsOfShard } from '../learner/run-data.ts';
 import type { Manifest } from '../manifest.ts';

@@ -14,9 +14,9 @@ import {
   threadsOfProcess,
 } from '../../runner/local/launcher-environment.ts';
 import type { ProgressOutput } from '../../runner/local/progress-output.ts';
+import type { BackendName } from '../../src/config/backends.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import type { BackendName } from '../compute/compute.ts';
 import { dataSourceOf } from '../data/data-sources.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { pathsOfShard } from '../learner/run-data.ts';

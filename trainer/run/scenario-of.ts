@@ -1,11 +1,11 @@
-import { hasCommand } from '../../loop/scenario/script-scenario.ts';
+import type { Override } from '../../src/config/overrides.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { withDataPath } from '../resolver/data-defaults.ts';
 import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
 import { withEpochsAsSamples } from '../resolver/epochs.ts';
 import { requireEffect } from '../resolver/ignored-settings.ts';
 import { loadScenario } from '../resolver/load.ts';
-import { applyOverrides, type Override, parseOverride } from '../resolver/overrides.ts';
+import { applyOverrides, parseOverride } from '../resolver/overrides.ts';
 import { resolveScenarioForData } from '../resolver/resolve-for-data.ts';
 
 /** The fields that have a flag of their own. These take precedence over the scenario and over `set`. */
@@ -47,7 +47,7 @@ export async function scenarioWithEpochs(
       hint: 'for example, pass "quickstart"',
     });
   }
-  if (hasCommand(definition)) {
+  if ('command' in definition) {
     const problem = 'this needs a scenario of the built-in trainer';
     const hint = 'pass a scenario with a command to murmur run, murmur compare or murmur launch';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint });

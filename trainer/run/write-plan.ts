@@ -1,6 +1,8 @@
+import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ensureKeyFile } from '../../runner/keys/key-file.ts';
-import { writeFileAt, writeInitialWeights } from '../../runner/local/output-files.ts';
+import { writeFileAt } from '../../runner/local/output-files.ts';
+import { hashOf, hashOfFile } from '../../src/system/backup.ts';
 import { requireReplaceable } from '../../src/system/save-files.ts';
 import { isDownloaded } from '../data/load.ts';
 import { requireReachableSizes } from '../learner/size-goal.ts';
@@ -9,7 +11,7 @@ import { modelSpecOf } from '../models/model-spec.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
 import { exchangeWarning } from '../resolver/exchange-warning.ts';
 import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../resolver/ignored-settings.ts';
-import { manifestOf, requireData, requireEnoughLabels } from '../resolver/manifest.ts';
+import { manifestOf, requireData, requireEnoughLabels, START_FILE } from '../resolver/manifest.ts';
 import { startFileOf } from '../resolver/start.ts';
 import { manifestJson } from './manifest-file.ts';
 import { methodsFiles } from './methods-file.ts';
@@ -65,4 +67,16 @@ export async function writePlan(
     backupFile,
     notes,
   };
+}
+
+/**
+ * Writes the initial weights into a manifest's folder and returns the file name. If the default name is taken by other
+ * weights, a hash is added to it. Throws CONFIG_INVALID.
+ */
+async function writeInitialWeights(folder: string, content: Uint8Array): Promise<string> {
+  const [usual, hash] = [join(folder, START_FILE), hashOf(content)];
+  requireReplaceable(usual, { field: '--out' });
+  const name = !existsSync(usual) || hashOfFile(usual) === hash ? START_FILE : `start-${hash}.mur`;
+  await writeFileAt(join(folder, name), content);
+  return name;
 }

@@ -1,8 +1,9 @@
 import type { LearnerSetup } from '../../peer/learner/learner.ts';
+import type { BackendName } from '../../src/config/backends.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
-import type { BackendName, Compute } from '../compute/compute.ts';
+import type { Compute } from '../compute/compute.ts';
 import { createCompute } from '../compute/tensorflow/tensorflow-compute.ts';
 import { modelAtFault, requireMatchingShapes } from '../data/check-sample-shape.ts';
 import type { Dataset } from '../data/dataset.ts';

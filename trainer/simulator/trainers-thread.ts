@@ -1,10 +1,10 @@
 import { parentPort } from 'node:worker_threads';
 import { answerCall, type LearnerCall, transferablesOf } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
+import type { BackendName } from '../../src/config/backends.ts';
 import { saveCodeCache } from '../../src/system/code-cache.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { serve, withTransfer } from '../../src/system/thread-calls.ts';
-import type { BackendName } from '../compute/compute.ts';
 import { useKernelThreads } from '../compute/kernel-set.ts';
 import type { Manifest } from '../manifest.ts';
 import { measureStepMs } from './measure-step.ts';

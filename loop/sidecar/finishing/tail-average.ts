@@ -1,9 +1,9 @@
 import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host.ts';
 import type { Engine } from '../../../peer/engine/engine.ts';
 import type { Member } from '../../../peer/membership/member.ts';
+import { SKEWED_LABELS } from '../../../peer/planner/label-skew.ts';
 import type { LoopFairness } from '../../../peer/sync/loop-fairness.ts';
 import type { LearningRule } from '../../../peer/sync/rule/learning-rule.ts';
-import { SKEWED_LABELS } from '../../../peer/sync/rule/shard-conflict.ts';
 import { decodeFrame, decodeUpdate } from '../../../protocols/updates/frame.ts';
 import { entriesBefore, extentOf } from '../../../src/codecs/gaps.ts';
 import { addInUnits, type Delta } from '../../../src/sum/delta.ts';

@@ -4,8 +4,6 @@ import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import { MovingAverage } from '../../../src/support/moving-average.ts';
 
-/** A shard with at least this much label skew, or this much conflict, is treated as non-IID. */
-export const SKEWED_LABELS = 0.25;
 /** About this many entries are watched, in runs of 2^RUN_BITS. */
 const SAMPLED_BITS = 17;
 const RUN_BITS = 6;

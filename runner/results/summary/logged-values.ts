@@ -1,4 +1,4 @@
-import type { LoggedTarget } from '../../../loop/scenario/script-scenario.ts';
+import type { LoggedTarget } from '../../../src/config/metrics.ts';
 import { formatBytes } from '../../../src/support/format.ts';
 import type { EvaluationPoint, PeerMetrics, RunMetrics } from '../../events/run-metrics.ts';
 import { endingOf } from './endings.ts';

@@ -4,9 +4,9 @@ import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, resolve } from 'node:path';
 import { quote } from 'shlex';
-import { scriptIndexIn } from '../../../loop/scenario/script-scenario.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { statsOf } from '../../local/file-stamps.ts';
+import { scriptIndexIn } from '../../local/script-index.ts';
 import { pathFromHome, type ScriptProgram } from './protocol.ts';
 
 const NAME_THE_PATH = 'ssh activates no virtual environment, so name the program by its path, such as .venv/bin/python';

@@ -2,9 +2,9 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, delimiter, dirname, join, relative, resolve, sep } from 'node:path';
-import { scriptIndexIn } from '../../../loop/scenario/script-scenario.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { namesIn, statsOf } from '../../local/file-stamps.ts';
+import { scriptIndexIn } from '../../local/script-index.ts';
 import { isPython, which } from './check-script.ts';
 import { isEnvironment } from './working-copy.ts';
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { defineScenario } from '../../../api/define-scenario.ts';
 import { withCurrentNames, withStoredNames } from '../../../src/config/former-names.ts';
-import { defineScenario, resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
+import { resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
 import { applyOverrides, parseOverride } from '../../../trainer/resolver/overrides.ts';
 
 const former = {

@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { beforeAll, describe, expect, test } from 'vitest';
+import type { BackendName } from '../../../src/config/backends.ts';
 import * as vectors from '../../../src/kernels/float-vectors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { chooseBackend, onBackend } from '../../../trainer/compute/backends.ts';
-import type { BackendName } from '../../../trainer/compute/compute.ts';
 import * as steps from '../../../trainer/optimizers/steps.ts';
 import { presentBackends } from '../../support/backends.ts';
 

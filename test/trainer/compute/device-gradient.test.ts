@@ -1,8 +1,8 @@
 import { memory } from '@tensorflow/tfjs-core';
 import { describe, expect, test } from 'vitest';
 import { TrialTraining } from '../../../bin/doctor/trial-training.ts';
+import type { BackendName } from '../../../src/config/backends.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import type { BackendName } from '../../../trainer/compute/compute.ts';
 import { GRADIENT_TOLERANCE, gradientError } from '../../../trainer/compute/gradient-check.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';

@@ -1,8 +1,8 @@
 import { backend, setBackend, type Tensor, tensor, tidy } from '@tensorflow/tfjs-core';
 import { expect } from 'vitest';
+import type { BackendName } from '../../../src/config/backends.ts';
 import type { Random } from '../../../src/support/random.ts';
 import { chooseBackend } from '../../../trainer/compute/backends.ts';
-import type { BackendName } from '../../../trainer/compute/compute.ts';
 import { useKernels } from '../../../trainer/compute/kernel-set.ts';
 
 /** Starts the two backends that are compared. */

@@ -3,8 +3,8 @@
 import { backend as currentBackend, memory } from '@tensorflow/tfjs-core';
 import { expect, test, vi } from 'vitest';
 import { type TrialInit, TrialTraining } from '../../../bin/doctor/trial-training.ts';
+import type { BackendName } from '../../../src/config/backends.ts';
 import { onBackend } from '../../../trainer/compute/backends.ts';
-import type { BackendName } from '../../../trainer/compute/compute.ts';
 import { network } from '../../../trainer/models/network.ts';
 import { describeOn, needing, tensorflow } from '../../support/backends.ts';
 import { countTransfers } from '../../support/watch-binding.ts';

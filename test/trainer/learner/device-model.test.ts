@@ -3,7 +3,7 @@
 import { memory } from '@tensorflow/tfjs-core';
 import { expect, test } from 'vitest';
 import { TrialTraining } from '../../../bin/doctor/trial-training.ts';
-import type { BackendName } from '../../../trainer/compute/compute.ts';
+import type { BackendName } from '../../../src/config/backends.ts';
 import { elementCount } from '../../../trainer/models/layers/layer.ts';
 import { network } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';

@@ -2,8 +2,9 @@
 
 import { expect, test } from 'vitest';
 import { noiseFor } from '../../../bin/doctor/trial-training.ts';
+import type { BackendName } from '../../../src/config/backends.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { type BackendName, isGpu } from '../../../trainer/compute/compute.ts';
+import { isGpu } from '../../../trainer/compute/compute.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
 import { trainerSetupOf } from '../../../trainer/learner/trainer.ts';

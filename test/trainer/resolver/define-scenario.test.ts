@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { defineScenario, resolveScenario, type ScenarioDefinition } from '../../../trainer/resolver/define-scenario.ts';
+import { defineScenario } from '../../../api/define-scenario.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../../trainer/resolver/define-scenario.ts';
 
 const least: ScenarioDefinition = {
   name: 'least',

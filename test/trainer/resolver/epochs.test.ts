@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { defineScenario, resolveScenario, type ScenarioDefinition } from '../../../trainer/resolver/define-scenario.ts';
+import { defineScenario } from '../../../api/define-scenario.ts';
+import { resolveScenario, type ScenarioDefinition } from '../../../trainer/resolver/define-scenario.ts';
 import { manifestOf } from '../../../trainer/resolver/manifest.ts';
 import { applyOverrides, parseOverride } from '../../../trainer/resolver/overrides.ts';
 

@@ -1,11 +1,10 @@
 import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
+import { type BackendName, backendNames } from '../../../src/config/backends.ts';
 import { sumOf } from '../../../src/kernels/matrices.ts';
 import type { Warning } from '../../../src/support/warnings.ts';
 import { largestTensorOf, maxMicroBatchSize, requireDeviceMemory } from '../../machine/memory-needs.ts';
 import {
-  type BackendName,
-  backendNames,
   type Compute,
   computesInThreads,
   type Differentiate,

@@ -2,9 +2,10 @@ import type { Worker } from 'node:worker_threads';
 import type { HostedLearnerComponents } from '../../../peer/learner/hosted-learner.ts';
 import { transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import type { OwnShard } from '../../../peer/membership/shard-assignment.ts';
+import type { BackendName } from '../../../src/config/backends.ts';
 import type { Warning } from '../../../src/support/warnings.ts';
 import { startWorker, ThreadCalls } from '../../../src/system/thread-calls.ts';
-import { type BackendName, computesInThreads } from '../../compute/compute.ts';
+import { computesInThreads } from '../../compute/compute.ts';
 import type { AddressedCall, LearnerThreadInit } from './learner-worker.ts';
 
 /** Called with a warning that concerns all learners of a thread. */

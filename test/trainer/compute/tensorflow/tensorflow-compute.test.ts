@@ -1,8 +1,9 @@
 /** @module-tag slow */
 import { getBackend, memory } from '@tensorflow/tfjs-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { BackendName } from '../../../../src/config/backends.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
-import type { BackendName, Compute } from '../../../../trainer/compute/compute.ts';
+import type { Compute } from '../../../../trainer/compute/compute.ts';
 import { createCompute, EVALUATION_BATCH_SIZE } from '../../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import type { Minibatch } from '../../../../trainer/data/dataset.ts';
 import { initialParameters } from '../../../../trainer/models/initial-parameters.ts';

@@ -9,7 +9,7 @@ import { exitText } from '../../runner/results/summary/summary-lines.ts';
 import type { EndedProcess } from '../../runner/results/workload.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
-import { runNameOf, type ScriptScenario } from '../scenario/script-scenario.ts';
+import { runNameOf, type ScriptScenario } from './script-scenario.ts';
 
 /** How long to wait for the first peer before printing a reminder. Loading a large model can take longer. */
 export const REMIND_AFTER_MS = 60_000;

@@ -1,13 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { gpuForRank, parseGpuList, parseVisibleDevices } from '../../runner/local/gpu-assignment.ts';
-import { MurmurError } from '../../src/support/errors.ts';
-import { type BackendName, isGpu } from '../compute/compute.ts';
-import { nativeBuilds } from '../compute/tensorflow/native-builds.ts';
+import { parseGpuList, parseVisibleDevices } from './gpu-assignment.ts';
 
 /** `nvidia-smi` can hang if a GPU has fallen off the bus. */
 const TIMEOUT_MS = 20_000;
-/** The compute capabilities that TensorFlow's wheel runs on. Its PTX fails on Blackwell (TensorFlow issue 90291). */
-const SUPPORTED = { from: 6, below: 10 };
 /** A card with less than this share of the largest one's memory is taken for a display card. */
 const MIN_MEMORY_SHARE = 1 / 3;
 /** The number of processes that share this one's GPU. It is a variable, because worker threads and probes need it too. */
@@ -49,10 +44,6 @@ function devices(): Device[] {
   });
 }
 
-export function runsTensorFlow({ capability }: NvidiaGpu): boolean {
-  return !(capability < SUPPORTED.from || capability >= SUPPORTED.below);
-}
-
 /**
  * Returns the UUIDs of the GPUs worth training on, the largest first. CUDA and `nvidia-smi` agree on UUIDs, but not on
  * indices.
@@ -85,25 +76,4 @@ export function assignedGpu(env = process.env): NvidiaGpu | null {
   const processes = Number(env[GPU_PROCESSES_VARIABLE]) || 1;
   const name = processes === 1 ? gpu.name : `each of the ${processes} processes on ${gpu.name}`;
   return { ...gpu, name, memoryBytes: gpu.memoryBytes / processes };
-}
-
-/** Returns the error for a host that has GPUs, but none that TensorFlow runs on. Otherwise null. */
-export function unsupportedGpuError(gpus = nvidiaGpus()): MurmurError | null {
-  if (gpus.length === 0 || gpus.some(runsTensorFlow)) return null;
-  const { name, capability } = gpus[0]!;
-  const problem = `${name} has compute capability ${capability.toFixed(1)}, but TensorFlow runs only on 6.0 to 9.0`;
-  return new MurmurError({
-    code: 'BACKEND_UNAVAILABLE',
-    backend: 'tensorflow-gpu',
-    problem,
-    hint: 'run murmur setup webgpu instead',
-  });
-}
-
-/** Warns if a peer has chosen the CPU because nobody has set up its GPU. */
-export function unusedGpuWarnings(backend: BackendName): string[] {
-  const isHidden = gpuForRank(0, process.env['CUDA_VISIBLE_DEVICES'], () => ['0']) === null;
-  const gpus = isGpu(backend) || isHidden ? [] : nvidiaGpus();
-  const setup = unsupportedGpuError(gpus) ? 'murmur setup webgpu' : nativeBuilds['tensorflow-gpu'].setup;
-  return gpus.slice(0, 1).map(({ name }) => `training on the CPU, because ${name} has no backend; run: ${setup}`);
 }

@@ -1,7 +1,7 @@
 import { drawSharedKey, formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import type { MachineParts } from '../../runner/local/machine-shares.ts';
 import { machineShares } from '../../runner/local/machine-shares.ts';
-import type { ScriptScenario } from '../scenario/script-scenario.ts';
+import type { ScriptScenario } from './script-scenario.ts';
 
 type SwarmSettings = Pick<ScriptScenario, 'name' | 'peers' | 'budget' | 'seed'>;
 

@@ -2,7 +2,10 @@ import { existsSync } from 'node:fs';
 import { dirname, parse, resolve } from 'node:path';
 import * as z from 'zod';
 import { MAX_RUN_NAME_LENGTH } from '../../protocols/tensors/messages.ts';
+import { scriptIndexIn } from '../../runner/local/script-index.ts';
 import { check } from '../../src/config/check.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
+import { assign, parseAssignment } from '../../src/config/overrides.ts';
 import { scriptSimulationSchema } from '../../src/config/simulation.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/config/swarm-config.ts';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -61,14 +64,6 @@ export const scriptScenarioSchema = z.strictObject({
 /** A scenario that runs your own training script, which calls `murmuration.join` or `joinSwarm`. */
 export type ScriptScenarioDefinition = z.input<typeof scriptScenarioSchema>;
 
-/** A target for a value that a user's own training loop logs. */
-export interface LoggedTarget {
-  /** The name passed to `swarm.log`. */
-  readonly metric: string;
-  readonly value: number;
-  readonly better: 'lower' | 'higher';
-}
-
 /** A script's scenario with its defaults. */
 export type ScriptScenario = Omit<z.output<typeof scriptScenarioSchema>, 'target' | 'mode'> & {
   readonly target: LoggedTarget | null;
@@ -92,13 +87,6 @@ export function resolveScriptScenario(definition: ScriptScenarioDefinition): Scr
   };
 }
 
-/** Returns the index of the script in a command such as `python train.py`, or -1 if it has none. */
-export function scriptIndexIn(command: readonly string[]): number {
-  return command.findIndex(
-    (each, index) => /^[^-].*\.(py|[cm]?[jt]s|sh)$/.test(each) && !/^-\w*c$/.test(command[index - 1] ?? ''),
-  );
-}
-
 /** Finds a script next to its scenario's file, unless the working folder has it. */
 export function besideScenario(definition: ScriptScenarioDefinition, file: string): ScriptScenarioDefinition {
   const { command } = resolveScriptScenario(definition);
@@ -118,4 +106,13 @@ function directionOf(metric: string): LoggedTarget['better'] {
   if (isGreaterBetter !== null) return isGreaterBetter ? 'higher' : 'lower';
   const problem = `is needed, because ${JSON.stringify(metric)} is not the name of a standard metric`;
   throw new MurmurError({ code: 'CONFIG_INVALID', field: 'target.better', problem, hint: 'set it to lower or higher' });
+}
+
+/** Applies assignments such as `simulation.step.ms=100` to a scenario with a command. */
+export function applyScriptOverrides(
+  definition: ScriptScenarioDefinition,
+  texts: readonly string[],
+): ScriptScenarioDefinition {
+  const overrides = texts.map((text) => parseAssignment(scriptScenarioSchema, text));
+  return overrides.reduce((changed, { path, value }) => assign(changed, path, value), definition);
 }

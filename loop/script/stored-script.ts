@@ -5,7 +5,7 @@ import { localModules } from '../../runner/local/local-modules.ts';
 import type { RunFolder } from '../../runner/local/run-folder.ts';
 import { changedInputs, readInputs, readSettings, writeInputs } from '../../runner/local/run-inputs.ts';
 import { configError } from '../../src/support/errors.ts';
-import { hasCommand, type ScriptScenario, type ScriptScenarioDefinition } from '../scenario/script-scenario.ts';
+import { hasCommand, type ScriptScenario, type ScriptScenarioDefinition } from './script-scenario.ts';
 
 export const SCENARIO_FILE = 'scenario.json';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { copyEnvironments } from '../../../loop/run/copy-environments.ts';
+import { copyEnvironments } from '../../../loop/script/copy-environments.ts';
 import { parseSharedKey } from '../../../protocols/transports/libp2p/shared-key.ts';
 
 const swarm = { peers: 3, port: 4001, eventsFile: '/runs/events.jsonl', budget: 1000 };
