@@ -14,7 +14,7 @@ const summary = await run(
     model: 'gpt-char',
     data: { kind: 'text', path: 'runs/examples/fox.txt', context: 16, test: 64 },
     training: { batchSize: 8, learningRate: 0.004 },
-    exchange: { localSteps: 2, partitions: 1, density: 0.1, warmup: [] },
+    exchange: { strategy: 'partial', localSteps: 2, partitions: 1, density: 0.1, warmup: [] },
     target: { metric: 'loss', value: 0.15 },
     limits: { samples: 2_000 },
   },

@@ -1,9 +1,17 @@
 import { resolve } from 'node:path';
 import * as z from 'zod';
+import {
+  type Exchange,
+  givenExchangeSchema,
+  requireOwnSettings,
+  resolveExchange,
+} from '../peer/strategies/exchange-settings.ts';
 import { MAX_LEVELS } from '../src/compression/coded-tensor.ts';
 import { backendNames } from '../src/config/backends.ts';
+import { type Checked, check } from '../src/config/check.ts';
 import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from '../src/config/swarm-config.ts';
 import type { MethodCode } from '../src/methods/method-code.ts';
+import { configError } from '../src/support/errors.ts';
 import { columnTypesSchema } from './data/tables/column-types.ts';
 
 /** Distillation runs without interruption while the other peers wait for the result, so its length is limited. */
@@ -25,8 +33,8 @@ const registeredName = z.string().min(1).max(64);
 const goalText = z.string().max(40);
 const namePerShard = z.union([registeredName, z.array(registeredName).min(1).max(MAX_PEERS)]);
 
-/** Increment this whenever the fields below change incompatibly. Peers with different versions cannot share a run. */
-export const MANIFEST_VERSION = 2;
+/** Increment this whenever the fields below change incompatibly, and convert the last version in upgrade-manifest.ts. */
+export const MANIFEST_VERSION = 4;
 
 /** Optional fields that only some kinds of data support. See `DataSource.options`. */
 const dataOptions = {
@@ -50,7 +58,7 @@ const dataOptions = {
   classes: z.array(z.string().max(200)).min(1).max(65_536).optional(),
 };
 
-/** The configuration that all peers of a run share. */
+/** The configuration that all peers of a run share. It is the same in memory, in its file and on the wire. */
 export const manifestSchema = z.strictObject({
   /** Version of the manifest format. */
   murmuration: z.literal(MANIFEST_VERSION),
@@ -118,18 +126,20 @@ export const manifestSchema = z.strictObject({
     clipNorm: z.number().gt(0).max(1e6).nullable(),
     /** L1 penalty on weight matrices. It applies until pruning is complete, and shrinks the weights to be pruned. */
     l1: z.number().min(0).max(1),
-    /** The optimizer. Defaults to `sgd`. */
-    optimizer: registeredName.optional(),
-    /** Weight decay on weight matrices and embeddings, multiplied by the learning rate. Defaults to none. */
-    weightDecay: z.number().min(0).max(1).optional(),
-    /** AdamW's decay rate for the second moment. Defaults to 0.99. */
-    beta2: z.number().min(0).lt(1).optional(),
-    /** Fraction of the run over which the learning rate warms up. Defaults to no warm-up. */
-    warmup: z.number().min(0).lt(1).optional(),
-    /** Whether rounds that seem to diverge are discarded. Defaults to true. */
-    guard: z.boolean().optional(),
+    optimizer: registeredName,
+    /** Weight decay on weight matrices and embeddings, multiplied by the learning rate. */
+    weightDecay: z.number().min(0).max(1),
+    /** AdamW's decay rate for the second moment. */
+    beta2: z.number().min(0).lt(1),
+    /** Fraction of the run over which the learning rate warms up. */
+    warmup: z.number().min(0).lt(1),
+    /** Whether rounds that seem to diverge are discarded. */
+    guard: z.boolean(),
   }),
-  exchange: exchangeSchema,
+  /** `checkManifest` narrows this to the settings of the strategy. */
+  exchange: givenExchangeSchema,
+  /** Written only by `upgradeManifest`, if it has dropped settings without effect. See `acceptedDigests`. */
+  storedExchange: z.record(z.string(), z.unknown()).optional(),
   /**
    * How each peer compresses its own model. May differ between peers. Most fields accept a list, whose values are
    * assigned to the shards round-robin.
@@ -157,8 +167,7 @@ export const manifestSchema = z.strictObject({
     parameters: exchangeSchema.shape.parameters,
   }),
   /** Identifies the code of the run's own methods, whose names begin with `custom:`. See `MethodCode`. */
-  // Only stored manifests have `isStateful`.
-  code: z.strictObject({ sha256, isStateful: z.boolean().optional() }).optional(),
+  code: z.strictObject({ sha256 }).optional(),
   evaluation: evaluationSchema,
   target: targetSchema,
   limits: limitsSchema,
@@ -166,7 +175,23 @@ export const manifestSchema = z.strictObject({
   backend: z.enum(backendNames).nullable(),
 });
 
-export type Manifest = Omit<z.infer<typeof manifestSchema>, 'code'> & { code?: MethodCode | undefined };
+export type Manifest = Omit<z.infer<typeof manifestSchema>, 'exchange' | 'code'> & {
+  exchange: Exchange;
+  code?: MethodCode | undefined;
+};
+
+/** The `compression` of a run without any. */
+export const UNCOMPRESSED = { enabled: false, density: 1, levels: null };
+
+/** Validates a manifest of the current version. Throws CONFIG_INVALID. */
+export function checkManifest(json: unknown, checked: Checked): Manifest {
+  const manifest = check(manifestSchema, json, checked);
+  requireOwnSettings(manifest.exchange);
+  const exchange = resolveExchange(manifest.exchange);
+  const missing = Object.keys(exchange).find((field) => Reflect.get(manifest.exchange, field) === undefined);
+  if (missing === undefined) return { ...manifest, exchange };
+  throw configError(`exchange.${missing}`, `is missing in ${checked.name}`, checked.hint(`exchange.${missing}`));
+}
 
 /** Returns the manifest with `start.path` resolved against `folder`, the directory of the manifest file. */
 export function resolveManifestPaths(folder: string, manifest: Manifest): Manifest {

@@ -2,13 +2,17 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import type { PeerReport } from '../../peer/events/events.ts';
 import type { CreateLearner, LearnerSetup } from '../../peer/learner/learner.ts';
-import { withExchangeDefaults } from '../../peer/strategies/exchange-defaults.ts';
-import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
+import {
+  exchangeConfigOf,
+  type GivenExchange,
+  givenExchangeSchema,
+  requireOwnSettings,
+  resolveExchange,
+} from '../../peer/strategies/exchange-settings.ts';
 import { check } from '../../src/config/check.ts';
 import type { Goal } from '../../src/config/metrics.ts';
 import {
-  type ExchangeConfig,
-  exchangeSchema,
+  defaultExchange,
   limitsSchema,
   MAX_PEERS,
   type SwarmConfig,
@@ -38,7 +42,7 @@ export interface SwarmDefinition {
   /** The run stops early once most peers reach this score. By default it trains to its limits. */
   readonly target?: Goal;
   /** The same settings as a scenario's `exchange`, except `untrusted`. By default, peers adapt to their links. */
-  readonly exchange?: Partial<Omit<ExchangeConfig, 'untrusted'>>;
+  readonly exchange?: Partial<Omit<GivenExchange, 'untrusted'>>;
   /** Seeds top-k sampling and the simulator. Defaults to 1. */
   readonly seed?: number;
 }
@@ -59,7 +63,7 @@ const settingsSchema = z.strictObject({
   batchSize: z.int().min(1),
   limits: limitsSchema,
   target: targetSchema,
-  exchange: exchangeSchema.omit({ untrusted: true }).partial().required({ strategy: true }),
+  exchange: givenExchangeSchema.omit({ untrusted: true }),
   seed: z
     .int()
     .min(0)
@@ -73,11 +77,12 @@ export function resolveSwarm({ tensors, shapes = {}, createLearner, ...given }: 
     ...given,
     limits: { seconds: 3600, ...given.limits },
     target: { metric: 'loss', value: 0, replicaBytes: null, ...given.target },
-    exchange: withExchangeDefaults(given).exchange,
+    exchange: { ...given.exchange, strategy: given.exchange?.strategy ?? defaultExchange.strategy },
   };
   const naming = { name: 'the swarm definition', hint: (field: string) => `set ${field} in the swarm definition` };
   const { batchSize, ...settings } = check(settingsSchema, withDefaults, naming);
   const layout = layoutOfTensors(tensors, new Map(Object.entries(shapes)));
+  requireOwnSettings(settings.exchange);
   const exchange = resolveExchange(settings.exchange);
   const start = initialSum(tensors, layout, fixedPointUnit(exchange.latticeBits));
   const everySamples = Math.ceil(settings.limits.samples / EVALUATIONS_PER_RUN);
@@ -85,14 +90,13 @@ export function resolveSwarm({ tensors, shapes = {}, createLearner, ...given }: 
   const manifest = {
     ...shared,
     murmuration: 'swarm',
-    name: null,
     model: layout.tensors,
     start: { sha256: createHash('sha256').update(start).digest('hex') },
-    data: null,
     training: { batchSize },
   };
   const config = {
     ...shared,
+    exchange: exchangeConfigOf(exchange),
     layout,
     totalParameters: layout.size,
     batchSize,

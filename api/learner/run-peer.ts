@@ -5,8 +5,6 @@ import { answerCall, type SendCall } from '../../peer/learner/learner-calls.ts';
 import { LearnerRunner } from '../../peer/learner/learner-runner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
-import { uploadBudgetOf } from '../../peer/strategies/strategy.ts';
 import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
 import { unlessKeysDiffer } from '../../runner/keys/key-watch.ts';
 import { readRunKey } from '../../runner/keys/run-key.ts';
@@ -41,8 +39,7 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
   checkOptions(options, swarm.config.peers);
   // Simulations do not need libp2p, which takes a while to load.
   const { createLibp2pNetwork } = await import('../../protocols/transports/libp2p/network.ts');
-  const strategy = strategyOf(swarm.config.exchange);
-  const budget = uploadBudgetOf(swarm.config.exchange, strategy);
+  const budget = swarm.config.exchange.budgetBytesPerSecond;
   const sharedKey = options.key ?? (await readRunKey(undefined));
   const network = await createLibp2pNetwork({ listen, announce: [], sharedKey, allowed: null, budget });
   const identity = new Identity(network.self, () => randomBytes(8).readBigUInt64BE());

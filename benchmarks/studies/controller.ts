@@ -2,9 +2,9 @@ import { parseArgs } from 'node:util';
 import { runCell, type StudyExchange, secondsToTarget, settledSeconds } from './controller-cell.ts';
 
 /**
- * Compares `exchange: 'auto'` with a grid of fixed settings at three link speeds, by virtual time to a target accuracy.
- * Also measures how quickly `auto` settles after a tenfold change in uplink speed. The whole grid runs on the first
- * seed; its best four settings and `auto` run on all seeds. With three seeds instead of twelve, the results vary by
+ * Compares the default exchange with a grid of fixed settings at three link speeds, by virtual time to a target accuracy.
+ * Also measures how quickly it settles after a tenfold change in uplink speed. The whole grid runs on the first
+ * seed; its best four settings and the default run on all seeds. With three seeds instead of twelve, the results vary by
  * about 10%.
  *
  * Usage: npm run study:controller -- [--seeds N] [--uplink MBITS]
@@ -24,7 +24,9 @@ const { values } = parseArgs({ options: { seeds: { type: 'string', default: '12'
 const seeds = Array.from({ length: Number(values.seeds) }, (_, index) => index + 1);
 const networks = values.uplink === undefined ? NETWORKS_MBITS : [Number(values.uplink)];
 const grid = [1, 4, 16].flatMap((localSteps) =>
-  [1, 4, 16].flatMap((partitions) => [0.01, 0.04].map((density) => ({ localSteps, partitions, density, warmup: [] }))),
+  [1, 4, 16].flatMap((partitions) =>
+    [0.01, 0.04].map((density) => ({ strategy: 'partial' as const, localSteps, partitions, density, warmup: [] })),
+  ),
 );
 
 interface Contestant {
@@ -50,7 +52,7 @@ async function run(mbits: number, former: Contestant, upTo: readonly number[]): 
   return { ...former, seconds };
 }
 
-console.log('| uplink | best fixed: H, p, d | seconds | auto | auto / best | worst fixed |');
+console.log('| uplink | best fixed: H, p, d | seconds | adaptive | adaptive / best | worst fixed |');
 console.log('| --- | --- | --- | --- | --- | --- |');
 for (const mbits of networks) {
   const first: Contestant[] = [];
@@ -62,9 +64,9 @@ for (const mbits of networks) {
   const finalists: Contestant[] = [];
   for (const contestant of first.slice(0, FINALISTS)) finalists.push(await run(mbits, contestant, seeds));
   const best = finalists.sort(byTime)[0]!;
-  const auto = await run(mbits, { label: 'auto', exchange: 'auto', seconds: [] }, seeds);
+  const adaptive = await run(mbits, { label: 'adaptive', exchange: {}, seconds: [] }, seeds);
   const fixed = mean(best.seconds);
-  const ours = mean(auto.seconds);
+  const ours = mean(adaptive.seconds);
   const worst = mean(first.at(-1)!.seconds);
   const cells = [`${mbits} Mbit/s`, best.label, fixed.toFixed(2), ours.toFixed(2), (ours / fixed).toFixed(2)];
   console.log(`| ${cells.join(' | ')} | ${worst >= LIMIT_SECONDS ? `over ${LIMIT_SECONDS}` : worst.toFixed(1)} |`);
@@ -73,6 +75,6 @@ for (const mbits of networks) {
 console.log(`\n| uplink after ${CHANGE_SECONDS} s | settled after |\n| --- | --- |`);
 for (const [mbits, later] of CHANGES_MBITS) {
   const relink = { atSeconds: CHANGE_SECONDS, mbits: later };
-  const events = await runCell({ mbits, exchange: 'auto', seed: 1, target: 1, seconds: 60, relink });
+  const events = await runCell({ mbits, exchange: {}, seed: 1, target: 1, seconds: 60, relink });
   console.log(`| ${mbits} to ${later} Mbit/s | ${settledSeconds(events, CHANGE_SECONDS).toFixed(1)} s |`);
 }

@@ -60,7 +60,15 @@ function definitionOf(cell: Cell, path: string): ScenarioDefinition {
     model: 'mlp-100',
     data: { kind: 'mnist', path, labelsPerPeer },
     training: { batchSize: BATCH, learningRate: 0.1, momentum: 0.9, schedule: 'step' },
-    exchange: { localSteps, partitions, density: 0.01, warmup: [0.25, 0.06, 0.015], lookahead, staleness },
+    exchange: {
+      strategy: 'partial' as const,
+      localSteps,
+      partitions,
+      density: 0.01,
+      warmup: [0.25, 0.06, 0.015],
+      lookahead,
+      staleness,
+    },
     // Evaluate only at the end.
     evaluation: { everySamples: 2 * samples },
     limits: { samples, seconds: 86_400 },

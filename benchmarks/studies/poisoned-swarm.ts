@@ -102,7 +102,7 @@ function definitionOf(
     model: 'mlp-100',
     data,
     training: { batchSize: BATCH, schedule: 'step' },
-    exchange: { strategy, staleness: 1, untrusted, topology } as ScenarioDefinition['exchange'],
+    exchange: { strategy, staleness: 1, untrusted, topology } as NonNullable<ScenarioDefinition['exchange']>,
     // Evaluate only at the end.
     evaluation: { everySamples: 2 * samples },
     limits: { samples, seconds: 86_400 },

@@ -42,7 +42,7 @@ export function scriptWorkload(target: LoggedTarget | null, simulation?: Simulat
   return {
     unit: 'steps',
     outline: { peers: 0 },
-    digest: null,
+    digests: null,
     mayGossip: true,
     settingsFiles: {},
     heading: null,
@@ -94,10 +94,10 @@ function mismatchAmong(processes: readonly PeerProcessLog[]): Mismatch {
       'add --run manifest.json',
     );
   const digest = listeningOf(first)!.manifest;
-  return (log) => {
-    const listening = listeningOf(log);
-    return listening === undefined || listening.manifest === digest ? null : 'belonged to another run';
-  };
+  const hasDigest = (log: PeerProcessLog) => (listeningOf(log)?.manifest ?? digest) === digest;
+  // A peer keeps its name only by resuming its run, whose digest may change with an upgrade.
+  const names = new Set(processes.filter(hasDigest).map(({ peer }) => peer));
+  return ({ peer }) => (names.has(peer) ? null : 'belonged to another run');
 }
 
 function progressColumns(metrics: RunMetrics): Column<PeerMetrics>[] {

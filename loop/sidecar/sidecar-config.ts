@@ -33,18 +33,7 @@ export function sidecarConfigOf(
   const exchange = { ...defaultExchange, partitions: updatesPerPass(trainable) };
   const largestPartition = Math.ceil(trainable.size / exchange.partitions);
   const maxNorm = (MAX_UNTRUSTED_RMS * Math.sqrt(largestPartition)) / fixedPointUnit(exchange.latticeBits);
-  const unused = { seed: null, peers: null, start: null, data: null, training: null };
-  const manifest = {
-    ...unused,
-    murmuration: 'sidecar',
-    name,
-    model: trainable.tensors.map((tensor) => [tensor.name, tensor.shape]),
-    // Each peer chooses its own topology. The constant field keeps the digests in stored event logs valid.
-    exchange: { isGossip: false, ...(untrusted && { untrusted }) },
-    evaluation: null,
-    target: null,
-    limits: null,
-  };
+  const model = trainable.tensors.map((tensor) => [tensor.name, tensor.shape]);
   return {
     seed: 1,
     peers,
@@ -57,7 +46,7 @@ export function sidecarConfigOf(
     targetMargin: 0,
     limits: { samples: MAX_COUNT, seconds: Number.POSITIVE_INFINITY },
     maxUpdateNorm: untrusted ? maxNorm : null,
-    manifest,
+    manifest: { murmuration: 'sidecar', name, model, exchange: { untrusted } },
   };
 }
 

@@ -13,11 +13,10 @@ export class ResidualSelector {
   readonly #longest: number;
   #selector: TopKSelector | null = null;
 
-  constructor(accumulator: Accumulator, random: Random, { control, partitions }: ExchangeConfig) {
+  constructor(accumulator: Accumulator, random: Random, { partitions }: ExchangeConfig) {
     this.#accumulator = accumulator;
     this.#random = random;
-    // The planner gives a learner one partition.
-    this.#longest = Math.min(SLICE_SIZE, Math.ceil(accumulator.size / (control === 'fixed' ? partitions : 1)));
+    this.#longest = Math.min(SLICE_SIZE, Math.ceil(accumulator.size / partitions));
   }
 
   /**

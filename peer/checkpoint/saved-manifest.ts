@@ -1,4 +1,4 @@
-import { withCurrentNames } from '../../src/config/former-names.ts';
+import { isSection } from '../../src/config/check.ts';
 import {
   canonicalJson,
   type ManifestSection,
@@ -19,8 +19,8 @@ const MAX_QUOTED_LENGTH = 40;
 /** Parses the manifest that is stored in a checkpoint. Throws MESSAGE_INVALID. */
 export function parseSavedManifest(json: string): RunDescription {
   try {
-    const manifest = withCurrentNames(JSON.parse(json) as RunDescription);
-    // Throws if a section is missing, or nested too deeply to compare.
+    const manifest = JSON.parse(json) as RunDescription;
+    // Throws if it is nested too deeply to compare.
     manifestDigests(manifest);
     return manifest;
   } catch {
@@ -36,14 +36,14 @@ export function requireSameRun(run: SavedRun, manifest: RunDescription, place: s
   if (run.json === null) {
     const problem = 'was written with a different manifest, and its older format does not record which field differs';
     const hint = 'resume once with the original manifest to upgrade it; limits and target may change after that';
-    throw stateError(place, problem, formerDefaultHint(null, manifest) ?? hint);
+    throw stateError(place, problem, hint);
   }
   const saved = parseSavedManifest(run.json);
   const conflict = resumeConflict(saved, manifest);
   if (conflict === null) return;
   const newRun = `for a new run from these weights, set start=${place} and use an empty --state folder`;
   const hint = `only limits, target and evaluation may change on resume; ${newRun}`;
-  throw stateError(place, conflict, formerDefaultHint(saved, manifest) ?? hint);
+  throw stateError(place, conflict, hint);
 }
 
 /** Describes the first difference between two manifests that prevents resuming, or returns null if there is none. */
@@ -59,17 +59,6 @@ function resumeConflict(saved: RunDescription, current: RunDescription): string 
   );
 }
 
-/**
- * Returns advice for a checkpoint that may date from when `partial` was the default strategy, or else null.
- *
- * @param saved null if the checkpoint does not record its manifest
- */
-function formerDefaultHint(saved: RunDescription | null, current: RunDescription): string | null {
-  const strategyIn = ({ exchange }: RunDescription) => (isSection(exchange) ? exchange['strategy'] : undefined);
-  if (strategyIn(current) !== 'adaptive' || (saved !== null && strategyIn(saved) !== 'partial')) return null;
-  return 'the default strategy is now adaptive, so plan the run with --set exchange.strategy=partial to resume it';
-}
-
 function firstDifference(path: string, saved: unknown, current: unknown): string | null {
   if (canonicalJson(saved) === canonicalJson(current)) return null;
   if (!isSection(saved) || !isSection(current)) {
@@ -80,10 +69,6 @@ function firstDifference(path: string, saved: unknown, current: unknown): string
     if (difference !== null) return difference;
   }
   return null;
-}
-
-function isSection(value: unknown): value is Record<string, unknown> {
-  return value !== null && typeof value === 'object' && !Array.isArray(value);
 }
 
 function quoted(value: unknown): string {

@@ -2,6 +2,7 @@ import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isMethodFailure } from '../../src/methods/checked-method.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
+import type { SavedRun } from '../checkpoint/checkpoint.ts';
 import { requireSameRun } from '../checkpoint/saved-manifest.ts';
 import type { Engine, EngineInit } from '../engine/engine.ts';
 import { progressIntervalMs, reportOf } from '../engine/metrics.ts';
@@ -28,6 +29,8 @@ export interface PeerInit
   > {
   /** Abort this signal to stop the peer early. */
   readonly signal: AbortSignal;
+  /** Converts the run that a checkpoint names to the form of `config.manifest`. */
+  readonly upgradeRun?: (saved: SavedRun) => SavedRun;
 }
 
 /** A peer's saved model and its final scores. */
@@ -65,7 +68,7 @@ export class Peer {
           elapsedMs: time.elapsedMs,
         }),
         requireSame: (saved, place) => {
-          requireSameRun(saved, manifest, place);
+          requireSameRun(init.upgradeRun?.(saved) ?? saved, manifest, place);
           if (saved.kind === 'manifest') time.resume(saved.elapsedMs ?? 0);
         },
       },

@@ -14,7 +14,7 @@ import type { Completeness } from '../membership/split-watch.ts';
 import type { Coordinator } from '../strategies/coordinator.ts';
 import { ownOuterStep } from '../strategies/own-outer-step.ts';
 import { PlainRule } from '../strategies/plain-rule.ts';
-import { measuresLink, type PinnedStrategy } from '../strategies/strategy.ts';
+import type { PinnedStrategy } from '../strategies/strategy.ts';
 import { PartitionCursor } from '../sync/partition-cursor.ts';
 import type { HostedLearner } from './hosted-learner.ts';
 import type { Upload } from './learner-runner.ts';
@@ -62,7 +62,7 @@ export class PinnedRounds implements Rounds {
     this.#init = init;
     this.#strategy = strategy;
     this.#rule = new PlainRule(strategy.lookahead ?? config.exchange.lookahead, host.accumulator);
-    this.#cursor = measuresLink(strategy, config.exchange) ? new PartitionCursor(config.layout.size) : null;
+    this.#cursor = config.exchange.followsLink ? new PartitionCursor(config.layout.size) : null;
     this.engine = new Engine(
       { ...components, accumulator: host, reader: host, yieldThread: pause },
       {

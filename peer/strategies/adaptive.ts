@@ -6,6 +6,5 @@ export const adaptive: PlannedStrategy = {
   isShared: true,
   allowsUntrusted: true,
   settable: [],
-  // Released manifests have these values, which are part of their digests.
-  fixed: { control: 'auto', partitions: 1, warmup: [], staleness: 8 },
+  fixed: { partitions: 1 },
 };

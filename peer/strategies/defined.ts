@@ -37,7 +37,6 @@ export function strategyFrom(definition: StrategyDefinition): PinnedStrategy {
     // With partitions, that would hide from a peer its own progress on those that it has not sent yet.
     defaults: { localSteps, partitions, lookahead: synchronous && partitions === 1 ? 'recent' : 'auto' },
     fixed: {
-      control: 'fixed',
       density: 1,
       warmup: [],
       ...(synchronous && { staleness: 1 }),

@@ -1,76 +1,97 @@
-/** Relates the exchange settings that a user gives to those that a strategy uses. */
+/** The `exchange` section of a manifest, in which each strategy has only its own settings. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { defaultExchange, type ExchangeConfig, isGossip } from '../../src/config/swarm-config.ts';
+import { defaultExchange, type ExchangeConfig, exchangeSchema } from '../../src/config/swarm-config.ts';
 import { isCustomName } from '../../src/methods/defined-methods.ts';
-import type { GivenParameters } from '../../src/methods/parameters.ts';
 import { parameterValues, requireKnownParameters, requireParameterRanges } from '../../src/methods/parameters.ts';
-import { allStrategies, strategyNamed, strategyOf } from './registry.ts';
-import { PLAN_FIELDS } from './strategy.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
+import { formatList } from '../../src/support/format.ts';
+import { allStrategies, type StrategyName, strategyNamed } from './registry.ts';
+import { PLAN_FIELDS, type PlanField, type Strategy } from './strategy.ts';
 
-/** The exchange settings as a user gives them. */
-export type GivenExchange = Pick<ExchangeConfig, 'strategy'> & {
-  readonly [Field in Exclude<keyof ExchangeConfig, 'strategy'>]?: ExchangeConfig[Field] | undefined;
-};
+/** The settings as a user gives them, before they are matched to the strategy. */
+export const givenExchangeSchema = exchangeSchema.partial().required({ strategy: true });
+export type GivenExchange = ReturnType<typeof givenExchangeSchema.parse>;
 
-/** Fills in the strategy's defaults, and applies the settings that it overrides. Throws CONFIG_INVALID. */
-export function resolveExchange({ parameters, untrusted, ...given }: GivenExchange): ExchangeConfig {
-  const strategy = strategyNamed(given.strategy);
-  const defined = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
-  const changed = changedParameters({ strategy: given.strategy, parameters });
-  // Optional fields are omitted if they have their defaults, which keeps manifest digests stable.
-  return {
-    ...defaultExchange,
-    ...strategy.defaults,
-    ...defined,
-    ...strategy.fixed,
-    ...(strategy.followsLink && given.partitions === undefined && { control: 'auto' }),
-    ...(untrusted && { untrusted }),
-    ...(changed.length > 0 && { parameters: Object.fromEntries(changed) }),
-  };
+type Setting = Exclude<keyof GivenExchange, 'strategy' | 'parameters'>;
+type With<Field extends Setting> = Pick<ExchangeConfig, Field | 'latticeBits'>;
+type OpenSetting = 'topology' | 'feeds' | 'untrusted';
+type BaselineName = Exclude<StrategyName, 'adaptive' | 'partial' | 'trellis'>;
+
+export type Exchange =
+  | ({ strategy: 'adaptive' } & With<'budgetBytesPerSecond' | OpenSetting>)
+  | ({ strategy: 'partial' | 'trellis' } & With<PlanField | OpenSetting>)
+  | ({ strategy: BaselineName | `custom:${string}` } & With<never> &
+      Pick<GivenExchange, Exclude<PlanField, 'warmup'> | OpenSetting | 'parameters'>);
+
+/** The settings that only some strategies have. */
+const OPTIONAL_SETTINGS = ['budgetBytesPerSecond', ...PLAN_FIELDS, 'topology', 'feeds', 'untrusted'] as const;
+
+function settingsOf({ isPlanned, settable, fixed, allowsUntrusted }: Strategy): Setting[] {
+  return [
+    ...(isPlanned ? (['budgetBytesPerSecond'] as const) : settable),
+    ...(fixed.topology === undefined ? (['topology', 'feeds'] as const) : []),
+    'latticeBits',
+    ...(allowsUntrusted ? (['untrusted'] as const) : []),
+  ];
 }
 
-/** Returns the parameters that differ from their defaults. Only the code of a user's strategy has those. */
-function changedParameters(given: GivenParameters & { readonly strategy: string }): [string, number][] {
-  if (isCustomName(given.strategy)) return Object.entries(given.parameters ?? {});
+/** Returns the strategy's own settings, with their defaults filled in. Throws CONFIG_INVALID. */
+export function resolveExchange(given: GivenExchange): Exchange {
+  const strategy = strategyNamed(given.strategy);
+  const config = exchangeConfigOf(given);
+  const settings = settingsOf(strategy).filter((field) => !(config.followsLink && field === 'partitions'));
+  const parameters = parametersOf(given);
+  return {
+    strategy: given.strategy,
+    ...Object.fromEntries(settings.map((field) => [field, config[field]])),
+    ...(parameters && { parameters }),
+  } as Exchange;
+}
+
+/** Only the code of a user's strategy declares its parameters. */
+function parametersOf(given: GivenExchange): GivenExchange['parameters'] {
+  if (isCustomName(given.strategy)) return given.parameters;
   const { parameters: declared } = strategyNamed(given.strategy);
   requireKnownParameters('exchange', given, 'strategy', [...allStrategies().values()]);
   requireParameterRanges('exchange', given, declared);
-  const defaults = parameterValues({}, declared);
-  return Object.entries(parameterValues(given, declared)).filter(([name, value]) => value !== defaults[name]);
+  return Object.keys(declared ?? {}).length > 0 ? parameterValues(given, declared) : undefined;
 }
 
-/** Returns the settings that have an effect on a run, with the values of all parameters. */
-export function usedExchangeSettings(exchange: ExchangeConfig, peers: number): GivenExchange {
-  const strategy = strategyOf(exchange);
-  const hasFormerName = strategy !== strategyNamed(exchange.strategy);
-  const followsLink = strategy.followsLink && exchange.control === 'auto';
-  const fields: (keyof ExchangeConfig)[] = [
-    ...(hasFormerName ? (['control', 'partitions'] as const) : []),
-    ...(strategy.isPlanned ? (['budgetBytesPerSecond'] as const) : strategy.settable),
-    ...(strategy.fixed.topology === undefined ? (['topology'] as const) : []),
-    ...(isGossip({ peers, exchange }) ? (['feeds'] as const) : []),
-    'latticeBits',
-    'untrusted',
+/** Returns all that the engine needs, including the values that the strategy fixes. Throws CONFIG_INVALID. */
+export function exchangeConfigOf(exchange: GivenExchange): ExchangeConfig {
+  const { defaults, fixed, followsLink = false } = strategyNamed(exchange.strategy);
+  const defined = Object.fromEntries(Object.entries(exchange).filter(([, value]) => value !== undefined));
+  const config = { ...defaultExchange, ...defaults, ...defined, ...fixed };
+  return { ...config, followsLink: followsLink && exchange.partitions === undefined };
+}
+
+/** Returns the given settings that belong to other strategies, such as `density` or `parameters.fragments`. */
+export function foreignSettings(given: GivenExchange): string[] {
+  const strategy = strategyNamed(given.strategy);
+  const harmless: Partial<ExchangeConfig> = { budgetBytesPerSecond: null, untrusted: false };
+  const isForeign = (field: Setting) => !settingsOf(strategy).includes(field) && given[field] !== undefined;
+  const parameters = isCustomName(given.strategy) ? [] : Object.keys(given.parameters ?? {});
+  return [
+    ...OPTIONAL_SETTINGS.filter((field) => isForeign(field) && !isDeepStrictEqual(given[field], harmless[field])),
+    ...parameters.filter((name) => !Object.hasOwn(strategy.parameters ?? {}, name)).map((name) => `parameters.${name}`),
   ];
-  const used = fields.filter((field) => field in exchange && !(followsLink && field === 'partitions'));
-  return {
-    strategy: exchange.strategy,
-    ...Object.fromEntries(used.map((field) => [field, exchange[field]])),
-    ...(strategy.parameters && { parameters: parameterValues(exchange, strategy.parameters) }),
-  };
 }
 
-/** Returns the names of the given settings that the strategy ignores, such as `density` or `parameters.fragments`. */
-export function ignoredExchangeSettings(given: GivenExchange, peers: number): string[] {
-  const exchange = resolveExchange(given);
-  const strategy = strategyOf(exchange);
-  const used = usedExchangeSettings(exchange, peers);
-  const fixed = strategy.isPlanned ? { control: 'auto' } : { control: 'fixed', ...strategy.fixed };
-  const asWithout: GivenExchange = { strategy: given.strategy, budgetBytesPerSecond: null, ...(fixed as object) };
-  const fields = (['control', 'budgetBytesPerSecond', ...PLAN_FIELDS, 'topology', 'feeds'] as const).filter(
-    (field) => given[field] !== undefined && !(field in used) && !isDeepStrictEqual(given[field], asWithout[field]),
-  );
-  const parameters = Object.keys(given.parameters ?? {}).filter((name) => !Object.hasOwn(used.parameters ?? {}, name));
-  return [...fields, ...parameters.map((name) => `parameters.${name}`)];
+/** Throws CONFIG_INVALID if a setting belongs to another strategy. */
+export function requireOwnSettings(given: GivenExchange): void {
+  parametersOf(given);
+  const [field] = foreignSettings(given);
+  if (field !== undefined) throw foreignSettingError(given.strategy, field);
+}
+
+/** @param field One of `foreignSettings`. */
+export function foreignSettingError(strategy: string, field: string): MurmurError {
+  const namesIn = (each: Strategy) => [
+    ...settingsOf(each),
+    ...Object.keys(each.parameters ?? {}).map((name) => `parameters.${name}`),
+  ];
+  const owners = [...allStrategies()].filter(([, each]) => namesIn(each).includes(field)).map(([name]) => name);
+  const problem = `is not a setting of the strategy ${strategy}, but of ${formatList(owners)}`;
+  return configError(`exchange.${field}`, problem, `remove it, or set exchange.strategy=${owners[0]}`);
 }

@@ -1,4 +1,4 @@
-import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.ts';
+import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { definedMethods, isCustomName } from '../../src/methods/defined-methods.ts';
 import { loadMethod } from '../../src/methods/method-code.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
@@ -44,15 +44,6 @@ export function strategyNamed(name: string): Strategy {
   return strategies.get(name) ?? lookUpRegistered(allStrategies(), name, 'exchange.strategy');
 }
 
-/**
- * Returns the strategy that a run uses. `partial` or `trellis` with `control: 'auto'` is the former way to select
- * `adaptive`. Manifests keep that form, because it is part of their digests.
- */
-export function strategyOf({ strategy, control }: Pick<ExchangeConfig, 'strategy' | 'control'>): Strategy {
-  const named = strategyNamed(strategy);
-  return control === 'auto' && (named === partial || named === trellis) ? adaptive : named;
-}
-
 /** Returns the built-in strategies, and those that scripts have defined. */
 export function allStrategies(): Map<string, Strategy> {
   const defined = definedMethods('strategy').map((each) => [each.name, strategyFrom(each)] as const);
@@ -62,5 +53,5 @@ export function allStrategies(): Map<string, Strategy> {
 /** Returns the strategy that one peer runs. Throws CONFIG_INVALID. */
 export function loadStrategy({ exchange, code }: SwarmConfig): Strategy {
   const { strategy } = exchange;
-  return isCustomName(strategy) ? strategyFrom(loadMethod('strategy', strategy, code)) : strategyOf(exchange);
+  return isCustomName(strategy) ? strategyFrom(loadMethod('strategy', strategy, code)) : strategyNamed(strategy);
 }

@@ -57,7 +57,7 @@ interface StrategyTraits {
   readonly fixed: Partial<ExchangeConfig>;
   /** The values in `exchange.parameters` that the strategy takes. */
   readonly parameters?: DeclaredParameters;
-  /** Whether the number of partitions follows the measured link, unless it is set. Such a run has `control: 'auto'`. */
+  /** Whether the number of partitions follows the measured link, unless it is set. */
   readonly followsLink?: boolean;
 }
 
@@ -83,17 +83,7 @@ export interface PinnedStrategy extends StrategyTraits {
   readonly createSwarmClock?: (members: Members, config: SwarmConfig) => SwarmClock;
 }
 
-/** Whether a baseline takes its number of partitions from the measured link. */
-export function measuresLink({ followsLink = false }: Strategy, { control }: ExchangeConfig): boolean {
-  return followsLink && control === 'auto';
-}
-
 /** Whether peers may wait for each other after every round, so that one peer's pause delays all of them. */
 export function isSynchronous(strategy: Strategy, exchange: ExchangeConfig): boolean {
   return strategy.isCollective === true || exchange.staleness === 1;
-}
-
-/** Returns the upload budget in bytes per second, or null for none. A pinned plan cannot adapt to one, and ignores it. */
-export function uploadBudgetOf(exchange: ExchangeConfig, strategy: Strategy): number | null {
-  return strategy.isPlanned ? exchange.budgetBytesPerSecond : null;
 }

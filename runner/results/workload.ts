@@ -15,8 +15,8 @@ export interface Workload<Summary extends RunSummary = RunSummary> {
   /** What its events count as samples. */
   readonly unit: 'samples' | 'steps';
   readonly outline: RunOutline;
-  /** The digest that all of its peers report, or null if only the logs can show it. */
-  readonly digest: string | null;
+  /** The digests that its peers may report, or null if only the logs can show them. */
+  readonly digests: readonly string[] | null;
   readonly mayGossip: boolean;
   /** The JSON files that describe it in a run's folder, by name. */
   readonly settingsFiles: Readonly<Record<string, unknown>>;

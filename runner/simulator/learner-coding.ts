@@ -3,7 +3,7 @@ import type { StepsRequest, StepsResult } from '../../peer/learner/learner-runne
 import { referenceCosts } from '../../peer/planner/reference-costs.ts';
 import { streamCodingCost } from '../../peer/planner/round-plan.ts';
 import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { isSynchronous } from '../../peer/strategies/strategy.ts';
 import type { Coding } from '../../src/config/simulation.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
@@ -58,7 +58,7 @@ export function roundCodingMs(
   { partitions, density }: ExchangeSetting,
   computeMs: number,
 ): number {
-  const strategy = strategyOf(exchange);
+  const strategy = strategyNamed(exchange.strategy);
   if (coding === 'free' || peers === 1 || strategy.isIsolated) return 0;
   const pass = streamCodingCost(0);
   const entries = density < 1 ? streamCodingCost(BITS_PER_ENTRY * density) - pass : 0;

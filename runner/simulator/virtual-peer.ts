@@ -5,7 +5,7 @@ import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { decodeStatus } from '../../protocols/status/messages.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
@@ -172,7 +172,7 @@ export class VirtualPeer {
       replicaBytes: bytes.length,
     });
     const timed = onVirtualTime(() => trainers.createLearner(shard.number, clock), clock, machine);
-    const send = strategyOf(config.exchange).isPlanned
+    const send = strategyNamed(config.exchange.strategy).isPlanned
       ? withCodingTime(timed, codingTime, () => ({
           estimate: this.#peer?.engine.planner.estimate ?? null,
           peersInReach: this.#peer?.engine.node.members.contributing() ?? 1,

@@ -22,8 +22,6 @@ const count = z.number().int().positive().max(1e12);
 export const exchangeSchema = z.strictObject({
   /** Name of the strategy that peers use to exchange updates. */
   strategy: z.string().min(1).max(64),
-  /** Whether the plan follows the measured link. The strategy sets this. See `strategyOf` for manifests that set it. */
-  control: z.enum(['fixed', 'auto']),
   /** Average upload limit per peer across all protocols, with `adaptive`. Null means the link's capacity. */
   budgetBytesPerSecond: z.number().min(MIN_BUDGET_BYTES_PER_SECOND).max(1e12).nullable(),
   /** H: number of minibatches per round. */
@@ -46,9 +44,9 @@ export const exchangeSchema = z.strictObject({
   feeds: z.number().int().min(2).max(MAX_FEEDS),
   /** The fixed-point unit is 2^-latticeBits. */
   latticeBits: z.number().int().min(8).max(28),
-  /** If true, updates are signed and norm-bounded, and peers that harm the model are expelled. Defaults to false. */
-  untrusted: z.boolean().optional(),
-  /** The values of those parameters that only this strategy has. Each is omitted if it has its default. */
+  /** If true, updates are signed and norm-bounded, and peers that harm the model are expelled. */
+  untrusted: z.boolean(),
+  /** The values of those parameters that only this strategy has. */
   parameters: z.record(z.string().min(1).max(64), z.number()).optional(),
 });
 
@@ -84,11 +82,14 @@ export const limitsSchema = z.strictObject({
     .max(30 * 86_400),
 });
 
-export type ExchangeConfig = z.infer<typeof exchangeSchema>;
+/** What the engine runs with: a manifest's `exchange`, completed by its strategy. */
+export type ExchangeConfig = z.infer<typeof exchangeSchema> & {
+  /** Whether the measured link decides the number of partitions, and `partitions` is only a first guess. */
+  followsLink: boolean;
+};
 
 export const defaultExchange = {
-  strategy: 'partial' as const,
-  control: 'fixed',
+  strategy: 'adaptive',
   budgetBytesPerSecond: null,
   localSteps: 4,
   partitions: 4,
@@ -100,6 +101,8 @@ export const defaultExchange = {
   topology: 'auto',
   feeds: 6,
   latticeBits: 24,
+  untrusted: false,
+  followsLink: false,
 } satisfies ExchangeConfig;
 
 /** The configuration of a swarm peer. Models, data and optimizers belong to the learner and are not part of it. */
@@ -132,7 +135,13 @@ export interface SwarmConfig {
 }
 
 /** Returns whether the run uses the gossip topology rather than direct connections between all peers. */
-export function isGossip({ peers, exchange }: Pick<SwarmConfig, 'peers' | 'exchange'>): boolean {
+export function isGossip({
+  peers,
+  exchange,
+}: {
+  readonly peers: number;
+  readonly exchange: { readonly topology?: string | undefined };
+}): boolean {
   return exchange.topology === 'auto' ? peers > MAX_DIRECT_PEERS : exchange.topology === 'gossip';
 }
 

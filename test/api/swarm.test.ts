@@ -32,7 +32,7 @@ const definition: SwarmDefinition = {
   createLearner,
   peers: 2,
   batchSize: 1,
-  exchange: { partitions: 1, density: 1, staleness: 2 },
+  exchange: { strategy: 'partial', partitions: 1, density: 1, staleness: 2 },
   limits: { samples: 2000 },
 };
 const optimum = { a: [expect.closeTo(1, 1), expect.closeTo(2, 1)], b: [expect.closeTo(3, 1)] };

@@ -5,7 +5,7 @@ import { readManifest } from '../../trainer/run/manifest-file.ts';
 import { compressionOf } from '../api/scenario-runs.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
-/** Written by the release's own commands, from a scenario that uses the former field names. */
+/** Written by the release's own commands. */
 const sample = (name: string) => fileURLToPath(new URL(`../released/9e3e83f/${name}`, import.meta.url));
 const workplace = new Workplace();
 
@@ -18,8 +18,8 @@ async function lossesWhilePruning(log: string) {
     .map(({ index, swarmSamples, loss }) => [index, swarmSamples, loss]);
 }
 
-test('with the former default strategy, the scenario gives the same manifest and the same training', async () => {
-  const flags = ['--set', 'exchange.strategy=partial', '--mode', 'simulated', '--out', 'again', '--json'];
+test('the scenario gives the same manifest and the same training', async () => {
+  const flags = ['--mode', 'simulated', '--out', 'again', '--json'];
   const { stdout } = await workplace.run('run', sample('tiny.mjs'), ...flags);
   const [folder] = await readdir(workplace.path('again'));
   const written = (name: string) => workplace.path(`again/${folder}/${name}`);
@@ -35,33 +35,27 @@ test('with the former default strategy, the scenario gives the same manifest and
   expect(saved.density).toBeLessThanOrEqual(0.51);
 });
 
-test('the event log is reported under the digest that it records', async () => {
-  const { stdout, status } = await workplace.run(
-    'report',
-    sample('events.jsonl'),
-    '--run',
-    sample('manifest.json'),
-    '--json',
-  );
-  const [started] = (await readFile(sample('events.jsonl'), 'utf8')).split('\n');
+test('the event log is reported, although it has the digest of that release', async () => {
+  const run = ['--run', sample('manifest.json'), '--json'];
+  const { stdout, status } = await workplace.run('report', sample('events.jsonl'), ...run);
   expect(status).toBe(3);
-  expect(JSON.parse(stdout)).toMatchObject({ manifest: JSON.parse(started!).manifest, fingerprintsEqual: true });
+  expect(JSON.parse(stdout)).toMatchObject({ peers: [{}, {}], fingerprintsEqual: true });
 });
 
-test('a peer resumes from the AdamW checkpoint, with the former name of --models', async () => {
+test('a peer resumes from the AdamW checkpoint', async () => {
   await cp(sample('state'), workplace.path('state'), { recursive: true });
-  const files = ['--run', sample('alone.json'), '--state', 'state', '--replicas', 'out'];
+  const files = ['--run', sample('alone.json'), '--state', 'state', '--models', 'out'];
   const peer = workplace.start('peer', ...files, '--listen', '/ip4/127.0.0.1/tcp/0', '--json');
   expect((await peer.ended).status).toBe(3);
   expect(peer.event('restored')).toMatchObject({ samples: 3008 });
   expect(await readdir(workplace.path('out'))).toEqual(['0.mur']);
 });
 
-test('a checkpoint of the former default strategy is refused with the setting that resumes it', async () => {
-  await cp(sample('state'), workplace.path('former'), { recursive: true });
+test('a scenario that is planned again resumes from the checkpoint', async () => {
+  await cp(sample('state'), workplace.path('planned'), { recursive: true });
   await workplace.run('plan', sample('tiny.mjs'), '--peers', '1');
-  const files = ['--run', 'manifest.json', '--state', 'former'];
-  const { status, stderr } = await workplace.run('peer', ...files, '--listen', '/ip4/127.0.0.1/tcp/0');
-  expect(status).toBe(2);
-  expect(stderr).toContain('--set exchange.strategy=partial');
+  const files = ['--run', 'manifest.json', '--state', 'planned'];
+  const peer = workplace.start('peer', ...files, '--listen', '/ip4/127.0.0.1/tcp/0', '--json');
+  expect((await peer.ended).status).toBe(3);
+  expect(peer.event('restored')).toMatchObject({ samples: 3008 });
 });

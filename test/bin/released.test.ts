@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 
-/** Files written by that commit's own commands: a scenario, a run, a peer's state folder and its manifest. */
+/** Files written by that commit's own commands: a run, a peer's state folder and its manifest. */
 const released = fileURLToPath(new URL('../released/7f0b7f7', import.meta.url));
 const sample = (name: string) => join(released, name);
 const workplace = new Workplace();
@@ -35,11 +35,6 @@ describe('files written by release 7f0b7f7', () => {
       peer: '12D3KooWHjwXLi297X4FoevPqt7j3zmZzFA4b2J2kgJUkEKLxJN3',
       samples: 2048,
     });
-  });
-
-  test('a scenario runs unchanged', async () => {
-    const args = ['--mode', 'simulated', '--out', 'released', '--json'];
-    expect(await workplace.run('run', sample('tiny.mjs'), ...args)).toMatchObject({ status: 0 });
   });
 });
 

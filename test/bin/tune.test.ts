@@ -8,6 +8,7 @@ test('tries exchange settings one at a time, and prints the flags of the fastest
   // Sending half of all entries after every step is a poor setting behind a slow link.
   const poor = [
     'simulation.links.uplinkMbits=2',
+    'exchange.strategy=partial',
     'exchange.localSteps=1',
     'exchange.partitions=1',
     'exchange.density=0.5',

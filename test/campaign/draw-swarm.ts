@@ -1,8 +1,9 @@
-import { strategyNamed } from '../../peer/strategies/registry.ts';
-import { defaultExchange } from '../../src/config/swarm-config.ts';
+import { type GivenExchange, resolveExchange } from '../../peer/strategies/exchange-settings.ts';
 import { ENTRY_OVERHEAD_BYTES } from '../../src/sum/update-log.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
-import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../../trainer/manifest.ts';
+import { roundSteps } from '../../trainer/compare/trainer-run.ts';
+import { checkManifest, MANIFEST_VERSION, type Manifest } from '../../trainer/manifest.ts';
+import { PLAIN_SGD } from '../support/manifest.ts';
 import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { drawFaults, upTimeMs } from './random-faults.ts';
 import type { Subject } from './workload.ts';
@@ -34,7 +35,8 @@ export function drawSwarm(seed: number, { topology, data, batch, rate, frameByte
   const isLarge = !isQuick && random.fork('size').below(LARGE_ONE_IN) === 0;
   const peers = pick(random, isQuick ? [2] : isLarge ? LARGE_SIZES : SIZES);
   const late = random.below(3) === 0 ? 1 : 0;
-  const exchange = isLarge ? defaultExchangeWith({}) : drawExchange(random);
+  const exchange = resolveExchange(isLarge ? { strategy: 'adaptive' } : drawExchange(random));
+  const localSteps = roundSteps({ exchange });
   const roundMs = (400 + random.below(600)) / pace;
   const calmMs = pace * FAULTY_ROUNDS * roundMs;
   const quietMs = Math.max(LEAST_CALM_MS, CALM_ROUNDS * roundMs);
@@ -42,31 +44,35 @@ export function drawSwarm(seed: number, { topology, data, batch, rate, frameByte
   const faults = drawFaults(random, { peers, late, calmMs, everyMs });
   // Set the sample limit from the peers' total uptime, so that the run does not finish early.
   const rounds = upTimeMs(faults, peers, calmMs + quietMs) / roundMs;
-  const samplesPerRound = batch * exchange.localSteps;
-  const checked = manifestSchema.parse({
-    murmuration: MANIFEST_VERSION,
-    name: 'campaign',
-    seed,
-    peers,
-    model: { name: 'campaign', topology: { ...topology } },
-    start: null,
-    data,
-    training: {
-      batchSize: batch,
-      learningRate: rate ?? 2 ** (random.below(8) - exchange.latticeBits),
-      momentum: pick(random, [0, 0.5, 0.9]),
-      schedule: pick(random, ['constant', 'cosine']),
-      clipNorm: null,
-      l1: 0,
-    },
-    exchange,
-    compression: { enabled: false, density: 1, levels: null },
-    evaluation: { everySamples: Math.ceil((samplesPerRound * rounds) / 3), samples: 1 },
-    target: { metric: 'accuracy', value: 1, replicaBytes: null },
-    // Enough time for a single peer to finish alone, plus a few stall timeouts.
-    limits: { samples: samplesPerRound * Math.ceil(rounds), seconds: (2 * (calmMs + quietMs)) / 1000 + 120 },
-    backend: null,
-  } satisfies Manifest);
+  const samplesPerRound = batch * localSteps;
+  const checked = checkManifest(
+    {
+      murmuration: MANIFEST_VERSION,
+      name: 'campaign',
+      seed,
+      peers,
+      model: { name: 'campaign', topology: { ...topology } },
+      start: null,
+      data,
+      training: {
+        batchSize: batch,
+        learningRate: rate ?? 2 ** (random.below(8) - exchange.latticeBits),
+        momentum: pick(random, [0, 0.5, 0.9]),
+        schedule: pick(random, ['constant', 'cosine']),
+        clipNorm: null,
+        l1: 0,
+        ...PLAIN_SGD,
+      },
+      exchange,
+      compression: { enabled: false, density: 1, levels: null },
+      evaluation: { everySamples: Math.ceil((samplesPerRound * rounds) / 3), samples: 1 },
+      target: { metric: 'accuracy', value: 1, replicaBytes: null },
+      // Enough time for a single peer to finish alone, plus a few stall timeouts.
+      limits: { samples: samplesPerRound * Math.ceil(rounds), seconds: (2 * (calmMs + quietMs)) / 1000 + 120 },
+      backend: null,
+    } satisfies Manifest,
+    { name: 'the campaign', hint: () => 'correct the generator' },
+  );
   // Reuse the same topology object in all swarms, so that it is parsed only once.
   const manifest = { ...checked, model: { ...checked.model, topology } };
   const slowestLink = SLOW_UPDATES * frameBytes;
@@ -79,17 +85,15 @@ export function drawSwarm(seed: number, { topology, data, batch, rate, frameByte
       overtakingMs: pick(random, [0, 0, 20]),
       ...(random.below(4) === 0 ? { bytesPerSecond: slowestLink + random.below(SLOW_UPDATES_RANGE * frameBytes) } : {}),
     },
-    model: { stepMs: roundMs / exchange.localSteps, evaluationMs: 5, spread: pick(random, [0, 0.2]) },
+    model: { stepMs: roundMs / localSteps, evaluationMs: 5, spread: pick(random, [0, 0.2]) },
     faults,
     checkpointSeconds: (2 + random.below(10)) * (roundMs / 1000),
     logBytes: Math.ceil(logUpdates * (frameBytes + ENTRY_OVERHEAD_BYTES)),
   };
 }
 
-function drawExchange(random: Random): Manifest['exchange'] {
+function drawExchange(random: Random): GivenExchange {
   const shared = {
-    control: 'fixed' as const,
-    budgetBytesPerSecond: null,
     topology: pick(random, ['direct', 'gossip'] as const),
     feeds: 2 + random.below(5),
     lookahead: pick(random, ['auto', 'recent', 1] as const),
@@ -97,10 +101,8 @@ function drawExchange(random: Random): Manifest['exchange'] {
     latticeBits: pick(random, [16, 20, 24]),
     warmup: [],
   };
-  if (random.below(8) === 0) {
-    return { ...shared, strategy: 'dense', localSteps: 1, partitions: 1, density: 1, staleness: 1 };
-  }
-  if (random.below(3) === 0) return defaultExchangeWith(shared);
+  if (random.below(8) === 0) return { ...shared, strategy: 'dense' };
+  if (random.below(3) === 0) return { ...shared, strategy: 'adaptive' };
   return {
     ...shared,
     strategy: 'partial',
@@ -108,18 +110,6 @@ function drawExchange(random: Random): Manifest['exchange'] {
     partitions: 1 + random.below(4),
     density: pick(random, [0.05, 0.1, 0.3]),
     staleness: pick(random, [1, 2, 4, 8, 32]),
-  };
-}
-
-function defaultExchangeWith(fields: Partial<Manifest['exchange']>): Manifest['exchange'] {
-  const strategy = 'adaptive';
-  return {
-    ...defaultExchange,
-    ...fields,
-    strategy,
-    localSteps: 1,
-    ...strategyNamed(strategy).defaults,
-    ...strategyNamed(strategy).fixed,
   };
 }
 

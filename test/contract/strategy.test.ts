@@ -2,13 +2,13 @@ import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Accumulator } from '../../peer/accumulator/accumulator.ts';
 import { ResidualSelector } from '../../peer/accumulator/residual-selector.ts';
+import { exchangeConfigOf, type GivenExchange } from '../../peer/strategies/exchange-settings.ts';
 import { strategies } from '../../peer/strategies/registry.ts';
 import { updateCodecById } from '../../src/codecs/update-codecs.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
-import type { Manifest } from '../../trainer/manifest.ts';
 import { layoutOf } from '../support/layouts.ts';
 import { pinnedManifest, pinnedStrategyOf } from '../support/manifest.ts';
 
@@ -20,11 +20,11 @@ const layout = layoutOf([
   { name: 'out', shape: [20, 9] },
 ]);
 
-function peerOf(exchange: Partial<Manifest['exchange']>, shard = 0, seed = 1) {
+function peerOf(exchange: Partial<GivenExchange>, shard = 0, seed = 1) {
   const random = seededRandom(seed).fork(shard);
   const accumulator = new Accumulator(new Int32Array(layout.size), { unit, origin, hashSeed: 3 });
   const manifest = pinnedManifest({ exchange });
-  const selector = new ResidualSelector(accumulator, random.fork('own'), manifest.exchange);
+  const selector = new ResidualSelector(accumulator, random.fork('own'), exchangeConfigOf(manifest.exchange));
   const config = { ...swarmConfigOf(manifest), layout };
   const strategy = pinnedStrategyOf(manifest);
   const encode = (round: number, swarmSamples = 1e6, mask: Uint8Array | null = null) => {
@@ -84,11 +84,12 @@ describe.each(pinned)('strategy contract: %s', (name, strategy) => {
   });
 
   test('its fixed settings make a valid manifest with the declared rounds', () => {
-    const manifest = pinnedManifest({ exchange: { strategy: name, ...strategy.defaults, ...strategy.fixed } });
+    const manifest = pinnedManifest({ exchange: { strategy: name } });
+    const declared = exchangeConfigOf(manifest.exchange);
     const { localSteps, partitions, density } = strategy.settings(swarmConfigOf(manifest))(1e6);
-    expect(localSteps).toBe(manifest.exchange.localSteps);
-    expect(partitions).toBeLessThanOrEqual(manifest.exchange.partitions);
-    expect(density).toBeGreaterThanOrEqual(manifest.exchange.density);
+    expect(localSteps).toBe(declared.localSteps);
+    expect(partitions).toBeLessThanOrEqual(declared.partitions);
+    expect(density).toBeGreaterThanOrEqual(declared.density);
   });
 });
 

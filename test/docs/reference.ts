@@ -21,8 +21,6 @@ const ENTRY_POINTS = {
 };
 /** The tables of scenario fields document these types. */
 const OMITTED_TYPES = ['ScenarioDefinition', 'ScriptScenarioDefinition'];
-/** Scenarios may still set this field, but `exchange.strategy` replaces it. */
-const OMITTED_FIELDS = ['exchange.control'];
 const ERRORS_MODULE = new URL('../../src/support/errors.ts', import.meta.url);
 
 /** A scenario field by its dotted path. */
@@ -99,7 +97,7 @@ function scriptSection(): string {
 }
 
 function scenarioSection(): string {
-  const fields = scenarioFields().filter(({ path }) => !OMITTED_FIELDS.includes(path));
+  const fields = scenarioFields();
   return `${fieldTable(fields)}\n\nThe built-in models are ${zooNames.map(code).join(', ')}.`;
 }
 

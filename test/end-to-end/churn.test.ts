@@ -25,7 +25,7 @@ const endlessRun = (learningRate: number) =>
     peers: 4,
     data: { train: 4_000, test: 3_000 },
     training: { learningRate },
-    exchange: { localSteps: 4, density: 0.05 },
+    exchange: { strategy: 'partial', localSteps: 4, density: 0.05 },
     evaluation: { everySamples: 10_000, samples: 3_000 },
     target: { value: 1 },
     limits: { samples: 1e9, seconds: 3_600 },
@@ -230,7 +230,7 @@ test('an unusable state folder fails at startup with a one-line explanation', as
 test('a killed process of several gossiping peers leaves the others with one model', async () => {
   const run = testManifest({
     peers: 6,
-    exchange: { topology: 'gossip', feeds: 3, density: 0.05 },
+    exchange: { strategy: 'partial', topology: 'gossip', feeds: 3, density: 0.05 },
     target: { value: 1 },
     limits: { samples: 1e9, seconds: 3_600 },
   });

@@ -11,7 +11,13 @@ import { Workplace } from './workplace.ts';
 const RELAYS = Homes.PUBLIC.map((address) => `${address}:4001`);
 const OUTAGE_MS = 60_000;
 /** With a tight staleness bound on a slow link, the link sets the pace, and the peers leave the processor idle. */
-const PACED = ['exchange.staleness=2', 'exchange.partitions=1', 'exchange.density=0.25', 'target.value=1'];
+const PACED = [
+  'exchange.strategy=partial',
+  'exchange.staleness=2',
+  'exchange.partitions=1',
+  'exchange.density=0.25',
+  'target.value=1',
+];
 const PLANS = {
   quick: [],
   endless: [...PACED, 'limits.samples=100000000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],

@@ -3,8 +3,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { datasetPath } from '../../benchmarks/local-datasets.ts';
+import { MANIFEST_VERSION } from '../../trainer/manifest.ts';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
-import { MANIFEST_FILE_VERSION } from '../../trainer/run/manifest-file.ts';
 import { testManifest } from '../support/manifest.ts';
 import type { Ended } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
@@ -126,7 +126,7 @@ describe('three real peers', () => {
     const read = (name: string) => readFile(join(folder, name), 'utf8');
     expect(JSON.parse(await read('summary.json'))).toEqual(summary);
     expect(JSON.parse(await read('manifest.json'))).toMatchObject({
-      murmuration: MANIFEST_FILE_VERSION,
+      murmuration: MANIFEST_VERSION,
       name: 'small',
       peers: 3,
     });

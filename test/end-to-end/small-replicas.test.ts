@@ -13,7 +13,7 @@ import small from './small.mjs';
 export default {
   ...small,
   data: { kind: 'digits', train: 4000 },
-  training: { batch: 32, rate: 0.2, l1: 5e-5 },
+  training: { batchSize: 32, learningRate: 0.2, l1: 5e-5 },
   compression: { enabled: true, density: [0.1, 1], levels: [8, null] },
   target: { value: 1 },
   limits: { samples: 60_000 },

@@ -19,7 +19,7 @@ export default defineScenario({
       ],
     }),
   data: { kind: 'digits', train: 1500, test: 500 },
-  exchange: { density: 0.05 },
+  exchange: { strategy: 'partial', density: 0.05 },
   evaluation: { everySamples: 1500, samples: 300 },
   target: { value: 0.6 },
   limits: { samples: 30000, seconds: 90 },

@@ -57,10 +57,6 @@ test('a small model is streamed only on a slow link', async () => {
   expect(lastPlanOf(await train({ steps: 30, units: 12, exchange: budgetOf(0.5, 12) })).partitions).toBeGreaterThan(1);
 });
 
-test('`exchange: auto` is another name for the default', async () => {
-  expect((await train({ steps: 20, exchange: 'auto' })).replicas).toEqual((await train({ steps: 20 })).replicas);
-});
-
 describe('learning', { tags: 'slow' }, () => {
   const onAllBatches = (learningRate: number) =>
     train({ steps: 150, peers: 1, training: { learningRate, batchSize: 4 * BATCH_SIZE } });

@@ -50,7 +50,7 @@ test.each([
   { strategy: 'consgd' },
   { topology: 'gossip' },
   { untrusted: true },
-  { control: 'auto' },
+  { strategy: 'adaptive' },
   { strategy: 'adaptive', untrusted: true },
 ] as const)('with the exchange %j, a diverging peer stops alone', async (exchange) => {
   const definition = { exchange, training: { learningRate: 0.03 }, limits: { samples: 16_000 } };

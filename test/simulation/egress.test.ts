@@ -72,7 +72,7 @@ describe('exchange auto', { tags: 'slow' }, () => {
     // With gossip, a peer mostly sends relayed updates, and some peers relay more than others.
     [18, 6_000],
   ])('%i peers with a budget of %i bytes a second each use most of it, and no more', async (peers, budget) => {
-    const exchange = { control: 'auto' as const, budgetBytesPerSecond: budget };
+    const exchange = { strategy: 'adaptive' as const, budgetBytesPerSecond: budget };
     const events = await swarm({ peers, exchange, seconds: 21 });
     const sent = egressOf(events, SETTLED_SECONDS, 21);
     expect(sent).toHaveLength(peers);
@@ -88,7 +88,10 @@ describe('exchange auto', { tags: 'slow' }, () => {
   ])('the send rate adapts within 30 s when the link %s', async (_, before, after) => {
     const linkOf = (bytesPerSecond: number) => ({ latencyMs: 20, jitterMs: 5, bytesPerSecond });
     const faults = [{ kind: 'relink' as const, atMs: CHANGE_MS, link: linkOf(after) }];
-    const events = await swarm({ peers: 3, exchange: 'auto', seconds: 85 }, { link: linkOf(before), faults });
+    const events = await swarm(
+      { peers: 3, exchange: { strategy: 'adaptive' }, seconds: 85 },
+      { link: linkOf(before), faults },
+    );
 
     const sent = egressOf(events, CHANGE_MS / 1000 + 30, 85);
     for (const bytesPerSecond of sent) {
@@ -99,7 +102,7 @@ describe('exchange auto', { tags: 'slow' }, () => {
   });
 
   test('every tuning decision is reported', async () => {
-    const events = await swarm({ peers: 3, exchange: 'auto', seconds: 6 });
+    const events = await swarm({ peers: 3, exchange: { strategy: 'adaptive' }, seconds: 6 });
     const tuned = events.flatMap((event) => (event.type === 'tuned' ? [event] : []));
     expect(new Set(tuned.map(({ peer }) => peer)).size).toBe(3);
     for (const { localSteps, partitions, allowedBytesPerSecond } of tuned) {

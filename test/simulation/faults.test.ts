@@ -21,7 +21,7 @@ const pinned = pinnedManifest({
   peers: 4,
   model: { topology: { ...modelSpecOf(perceptron(4).toJSON(null, false)).topology } },
   training: { batchSize: 4 },
-  exchange: { localSteps: 1 },
+  exchange: { strategy: 'partial' as const, localSteps: 1 },
   evaluation: { everySamples: 2_000, samples: 50 },
   target: { value: 1 },
   limits: { samples: 4 * 4 * 300, seconds: 600 },

@@ -14,7 +14,7 @@ const base = {
   name: 'faulty-peer',
   // Just large enough to be streamed.
   model: () => perceptron(44),
-  exchange: { density: 0.05 },
+  exchange: { strategy: 'partial' as const, density: 0.05 },
   target: { value: 1 },
   limits: { samples: 48_000 },
 };

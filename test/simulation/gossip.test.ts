@@ -24,7 +24,7 @@ const definition: ScenarioDefinition = {
       layers: [layers.dense({ inputShape: [784], units: 8, activation: 'relu' }), layers.dense({ units: 10 })],
     }),
   training: { batchSize: 8 },
-  exchange: { topology: 'gossip', feeds: 3, localSteps: 2, partitions: 2, density: 0.05 },
+  exchange: { strategy: 'partial' as const, topology: 'gossip', feeds: 3, localSteps: 2, partitions: 2, density: 0.05 },
   evaluation: { everySamples: 8 * 2 * PEERS * 50 },
   target: { value: 1 },
   limits: { samples: 8 * 2 * PEERS * 100 },

@@ -23,7 +23,7 @@ test('with four of eight peers killed every minute, the others keep training and
     name: 'killed-half',
     peers: PEERS,
     training: { batchSize: BATCH, learningRate: 0.05 },
-    exchange: { localSteps: 4, partitions: 2, density: 0.05 },
+    exchange: { strategy: 'partial' as const, localSteps: 4, partitions: 2, density: 0.05 },
     evaluation: { everySamples: 8_000 },
     target: { value: TARGET },
     limits: { samples: 160_000, seconds: 1200 },

@@ -18,7 +18,7 @@ const pinned = pinnedManifest({
   peers: 3,
   model: { topology: { ...modelSpecOf(perceptron(4).toJSON(null, false)).topology } },
   training: { batchSize: 4 },
-  exchange: { localSteps: 1 },
+  exchange: { strategy: 'partial' as const, localSteps: 1 },
   evaluation: { everySamples: 2_000, samples: 10 },
   limits: { samples: 4 * SAMPLES, seconds: 600 },
 });

@@ -21,7 +21,7 @@ test.each([1, 2])('no peer trains alone after the swarm has resumed under new or
     peers: PEERS,
     model: () => perceptron(24),
     data: { kind: 'digits', labelsPerPeer: 2 },
-    exchange: { partitions: 1, density: 0.05, staleness: STALENESS },
+    exchange: { strategy: 'partial' as const, partitions: 1, density: 0.05, staleness: STALENESS },
     evaluation: { everySamples: 3_000 },
     target: { value: 1 },
     limits: { samples: 50_000 },

@@ -1,5 +1,5 @@
 import { layers, sequential } from '@tensorflow/tfjs-layers';
-import { strategyNamed } from '../../peer/strategies/registry.ts';
+import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import type { Compute } from '../../trainer/compute/compute.ts';
@@ -19,16 +19,14 @@ export const fourPeers = {
   peers: 4,
   model: () => perceptron(12),
   training: { batchSize: 16 },
-  exchange: { localSteps: 2, partitions: 2, density: 0.05 },
+  exchange: { strategy: 'partial' as const, localSteps: 2, partitions: 2, density: 0.05 },
   // Never reached, so the peers train until the sample limit.
   target: { value: 1 },
 } satisfies Partial<ScenarioDefinition>;
 
 /** Returns a manifest with its pinned plan, and the same with the default exchange, each under a name for test titles. */
 export function withBothExchanges(pinned: Manifest): [string, Manifest][] {
-  const strategy = 'adaptive';
-  const { defaults, fixed } = strategyNamed(strategy);
-  const exchange = { ...pinned.exchange, strategy, ...defaults, ...fixed };
+  const exchange = resolveExchange({ ...pinned.exchange, strategy: 'adaptive' });
   return [
     ['a pinned plan', pinned],
     ['the default exchange', { ...pinned, exchange }],

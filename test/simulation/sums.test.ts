@@ -1,6 +1,8 @@
 /** @module-tag slow */
+
 import { afterAll, expect, test, vi } from 'vitest';
 import { allReduce } from '../../peer/strategies/baselines/synchronous.ts';
+import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
 import { type AllReduceResult, allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import { expectOneModel, runAudited } from './law.ts';
@@ -22,7 +24,7 @@ const swarm = (faults: readonly Fault[], changed = manifest) =>
   );
 
 test.each(['all-reduce', 'parameter-server'] as const)('peers train in lockstep with %s', async (strategy) => {
-  const exchange = { ...manifest.exchange, strategy };
+  const exchange = resolveExchange({ ...manifest.exchange, strategy });
   const outcome = await swarm([], { ...manifest, exchange });
   expectOneModel(outcome, 4);
   const rounds = outcome.reports.map((report) => report.rounds);

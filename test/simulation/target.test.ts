@@ -1,5 +1,8 @@
 /** @module-tag slow */
+
 import { expect, test } from 'vitest';
+import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
+import { roundSteps } from '../../trainer/compare/trainer-run.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { drawSwarm } from '../campaign/draw-swarm.ts';
 import { syntheticWorkload } from '../campaign/synthetic-workload.ts';
@@ -13,7 +16,7 @@ const SEEDS = 40;
 function swarm(seed: number, replaced: Partial<Manifest> = {}): Promise<Outcome> {
   const drawn = drawSwarm(seed, syntheticWorkload.subject);
   const { peers, training, exchange, target } = drawn.manifest;
-  const everySamples = 4 * training.batchSize * exchange.localSteps * peers;
+  const everySamples = 4 * training.batchSize * roundSteps({ exchange }) * peers;
   const manifest = {
     ...drawn.manifest,
     ...replaced,
@@ -63,7 +66,7 @@ test('peers that exchange nothing evaluate their own models, and wait for the me
   const { exchange } = drawSwarm(1, syntheticWorkload.subject).manifest;
   let told = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const outcome = await swarm(seed, { exchange: { ...exchange, strategy: 'none' } });
+    const outcome = await swarm(seed, { exchange: resolveExchange({ localSteps: 1, ...exchange, strategy: 'none' }) });
     const { reports } = outcome;
     if (reached(outcome) <= reports.length / 2) continue;
     told++;

@@ -16,7 +16,7 @@ test('a toy data source is one file and one line', async () => {
     peers: 2,
     model: () => sequential({ layers: [layers.dense({ inputShape: [64], units: 4 })] }),
     data: { kind: stripes.name as DataSourceName },
-    exchange: { localSteps: 2, partitions: 1, density: 0.2 },
+    exchange: { strategy: 'partial' as const, localSteps: 2, partitions: 1, density: 0.2 },
     target: { value: 0.95 },
     limits: { samples: 40_000 },
   });

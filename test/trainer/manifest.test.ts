@@ -2,12 +2,23 @@ import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { canonicalJson, manifestDigest, manifestDigests, manifestSections } from '../../src/config/run-identity.ts';
 import { MAX_FEEDS, MAX_PARTITIONS, MAX_PEERS } from '../../src/config/swarm-config.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { type Manifest, manifestSchema, resolveManifestPaths } from '../../trainer/manifest.ts';
-import { testManifest } from '../support/manifest.ts';
+import { checkManifest, type Manifest, manifestSchema, resolveManifestPaths } from '../../trainer/manifest.ts';
+import { pinnedManifest } from '../support/manifest.ts';
 
-const manifest = testManifest();
-const accepts = (value: unknown) => manifestSchema.safeParse(value).success;
+const manifest = pinnedManifest();
+
+function accepts(value: unknown): boolean {
+  try {
+    checkManifest(value, { name: 'the manifest', hint: () => '' });
+    return true;
+  } catch (error) {
+    if (isFailure(error, 'CONFIG_INVALID')) return false;
+    throw error;
+  }
+}
+
 const withField = (section: keyof Manifest, field: string, value: unknown) => ({
   ...manifest,
   [section]: { ...(manifest[section] as object), [field]: value },
@@ -40,14 +51,19 @@ describe('a manifest', () => {
     expect(accepts({ ...manifest, surprise: 1 })).toBe(false);
   });
 
+  test('rejects a setting of another strategy', () => {
+    expect(accepts(withField('exchange', 'budgetBytesPerSecond', 1000))).toBe(false);
+    expect(accepts(withField('exchange', 'strategy', 'adaptive'))).toBe(false);
+  });
+
   test.each<[keyof Manifest, string, unknown[]]>([
-    ['training', 'batch', [0, 1.5, 65_537]],
-    ['training', 'rate', [0, -1, 101, Number.NaN, Number.POSITIVE_INFINITY]],
+    ['training', 'batchSize', [0, 1.5, 65_537]],
+    ['training', 'learningRate', [0, -1, 101, Number.NaN, Number.POSITIVE_INFINITY]],
     ['training', 'momentum', [-0.1, 1]],
     ['training', 'schedule', ['square']],
     ['exchange', 'strategy', ['', 5, 'a'.repeat(65)]],
     ['training', 'optimizer', ['', null]],
-    ['training', 'decay', [-0.1, 1.1, null]],
+    ['training', 'weightDecay', [-0.1, 1.1, null]],
     ['training', 'beta2', [-0.1, 1]],
     ['training', 'warmup', [-0.1, 1, 100]],
     ['exchange', 'localSteps', [0, 10_001]],
@@ -75,18 +91,18 @@ describe('a manifest', () => {
 
 describe('digests', () => {
   const changes: [string, Manifest][] = [
-    ['name', testManifest({ name: 'other' })],
-    ['seed', testManifest({ seed: 6 })],
-    ['peers', testManifest({ peers: 3 })],
-    ['model', testManifest({ model: { topology: { other: 1 } } })],
+    ['name', pinnedManifest({ name: 'other' })],
+    ['seed', pinnedManifest({ seed: 6 })],
+    ['peers', pinnedManifest({ peers: 3 })],
+    ['model', pinnedManifest({ model: { topology: { other: 1 } } })],
     ['start', { ...manifest, start: { path: 'start.mur', sha256: 'ab'.repeat(32) } }],
-    ['data', testManifest({ data: { train: 601 } })],
-    ['training', testManifest({ training: { learningRate: 0.2 } })],
+    ['data', pinnedManifest({ data: { train: 601 } })],
+    ['training', pinnedManifest({ training: { learningRate: 0.2 } })],
     ['training', { ...manifest, task: { name: 'regression' } }],
-    ['exchange', testManifest({ exchange: { density: 0.06 } })],
-    ['evaluation', testManifest({ evaluation: { samples: 101 } })],
-    ['target', testManifest({ target: { value: 0.91 } })],
-    ['limits', testManifest({ limits: { seconds: 101 } })],
+    ['exchange', pinnedManifest({ exchange: { density: 0.06 } })],
+    ['evaluation', pinnedManifest({ evaluation: { samples: 101 } })],
+    ['target', pinnedManifest({ target: { value: 0.91 } })],
+    ['limits', pinnedManifest({ limits: { seconds: 101 } })],
   ];
 
   test.each(changes)('detect a different %s and change only for that section', (section, changed) => {
@@ -97,7 +113,7 @@ describe('digests', () => {
   });
 
   test('ignore machine-specific fields', () => {
-    const local = testManifest({ data: { path: 'elsewhere' }, backend: 'cpu' });
+    const local = pinnedManifest({ data: { path: 'elsewhere' }, backend: 'cpu' });
     expect(manifestDigests(local)).toEqual(manifestDigests(manifest));
     expect(manifestDigest(local)).toBe(manifestDigest(manifest));
     const begun = { ...manifest, start: { path: 'start.mur', sha256: 'ab'.repeat(32) } };

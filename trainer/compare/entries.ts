@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ComparedLink } from '../../runner/compare/links.ts';
 import { machinesWith, type StepTime } from '../../runner/compare/step-times.ts';
-import { currentPath } from '../../src/config/former-names.ts';
 import { type Coding, simulationSchema } from '../../src/config/simulation.ts';
 import { dependsOnSeed, openScenarioData } from '../resolver/data.ts';
 import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
@@ -105,9 +104,9 @@ function overridesOf(set: readonly string[], system?: string): string[] {
   return set.filter((text) => SCOPE.exec(text)?.[1] === system).map((text) => text.replace(SCOPE, ''));
 }
 
-/** Returns the documented name of the field that an assignment sets. */
+/** Returns the field that an assignment sets. */
 export function fieldOf(assignment: string): string {
-  return currentPath(parseOverride(assignment).path).join('.');
+  return parseOverride(assignment).path.join('.');
 }
 
 /** Whether a flag or the contestant has replaced the value of an assignment. */
@@ -118,7 +117,7 @@ function isReplaced(assignment: string, prepared: Scenario, { step, hasLengths }
   if (field === 'simulation.step.ms') return step !== null;
   if (field === 'limits.epochs' || field === 'limits.samples') return hasLengths;
   if (/^(limits\.|simulation\.(evaluationMs|faults)|data\.(path|kind|shards)|compression\.)/.test(field)) return false;
-  const used = currentPath(path).reduce<unknown>((part, key) => (part as Record<string, unknown>)?.[key], prepared);
+  const used = path.reduce<unknown>((part, key) => (part as Record<string, unknown>)?.[key], prepared);
   return !isDeepStrictEqual(used, value);
 }
 

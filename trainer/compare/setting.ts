@@ -1,15 +1,13 @@
 import { join } from 'node:path';
-import { usedExchangeSettings } from '../../peer/strategies/exchange-settings.ts';
 import type { Setting, System, TrialPlan } from '../../runner/compare/comparison.ts';
 import type { RunTasks } from '../../runner/compare/tasks.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { metrics } from '../../src/config/metrics.ts';
+import { withoutSource } from '../../src/methods/method-code.ts';
 import { budgetOf, describeBudget } from '../compression/model/budget.ts';
 import type { Manifest } from '../manifest.ts';
-import { optimizerOf } from '../optimizers/optimizers.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
 import { requireTarget } from '../resolver/task.ts';
-import { manifestJson } from '../run/manifest-file.ts';
 import type { PreparedRun } from '../run/prepared-run.ts';
 import { prepareQuietly, type RunContext } from './cached-run.ts';
 import { ONE_MACHINE } from './contestants.ts';
@@ -118,11 +116,8 @@ export async function trainerSetting(
 
 /** Returns the settings of a run as its folder has them, but only with the name of its model. */
 function settingsOf({ manifest, simulation }: PreparedRun): SystemSettings {
-  const { murmuration: _, ...settings } = manifestJson(manifest);
-  const { beta2: _beta2, ...linear } = settings.training;
-  const training = optimizerOf(linear).isNormalized ? settings.training : linear;
-  const exchange = usedExchangeSettings(manifest.exchange, manifest.peers);
-  return { ...settings, training, exchange, model: manifest.model.name, ...(simulation && { simulation }) };
+  const { murmuration: _, ...settings } = withoutSource(manifest);
+  return { ...settings, model: manifest.model.name, ...(simulation && { simulation }) };
 }
 
 /** Returns one scenario for each kind of replica, in which every peer has that kind. */

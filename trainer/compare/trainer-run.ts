@@ -1,4 +1,5 @@
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { exchangeConfigOf } from '../../peer/strategies/exchange-settings.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import type { ReplicaResult, Run } from '../../runner/compare/comparison.ts';
 import { shortfallOf } from '../../runner/compare/crossing.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
@@ -15,7 +16,7 @@ const MAX_OVERRUN = 1.1;
 
 /** Returns the fewest steps that each peer takes in a run. */
 export function roundSteps({ exchange }: Pick<Manifest, 'exchange'>): number {
-  return strategyOf(exchange).isPlanned ? 1 : exchange.localSteps;
+  return strategyNamed(exchange.strategy).isPlanned ? 1 : exchangeConfigOf(exchange).localSteps;
 }
 
 /** @param samplesPerLength The swarm's samples in one unit of `--lengths`. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
-import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
+import { exchangeConfigOf } from '../../peer/strategies/exchange-settings.ts';
 import type { StrategyName } from '../../peer/strategies/registry.ts';
 import { Progress } from '../../runner/compare/progress.ts';
 import type { Goal } from '../../src/config/metrics.ts';
@@ -52,7 +52,7 @@ export async function tuneExchange(
   };
   const { manifest } = await prepareQuietly(scenario, working);
   const target = { ...manifest.target, ...requireTarget(manifest) };
-  const { localSteps, partitions, density } = resolveExchange({ ...scenario.exchange, strategy: 'partial' });
+  const { localSteps, partitions, density } = exchangeConfigOf({ ...scenario.exchange, strategy: 'partial' });
   try {
     const adaptive = isAdaptive ? await runWith('adaptive', {}, 'adaptive') : null;
     if (isAdaptive && adaptive === null) return null;

@@ -118,9 +118,8 @@ export async function trainerWorkload(
 }
 
 /** The strategy that a scenario's swarm uses, unless that exchanges nothing. */
-function swarmStrategyOf({ exchange: { strategy, untrusted } }: Scenario): string {
-  if (strategy !== 'none') return strategy;
-  return untrusted ? 'partial' : 'adaptive';
+function swarmStrategyOf({ exchange: { strategy } }: Scenario): string {
+  return strategy === 'none' ? 'adaptive' : strategy;
 }
 
 function requireMode({ mode, links = [], steps = [], external = [], coding, jobs }: TrainerCompareOptions): void {
@@ -141,12 +140,10 @@ function requireMode({ mode, links = [], steps = [], external = [], coding, jobs
 }
 
 function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scenario[]): Contestant[] {
-  // `adaptive` needs trusted peers. That is an error only if it was requested by name.
-  const isUntrusted = scenarios.some(({ exchange }) => exchange.untrusted);
   const names = options.strategies ?? [
     ONE_MACHINE,
     ...scenarios.map(({ exchange }) => exchange.strategy).filter((name) => !strategies.has(name)),
-    ...exchangingStrategies.filter((name) => name !== 'adaptive' || !isUntrusted),
+    ...exchangingStrategies,
   ];
   const own = [...new Set(names)].map((name) => lookUpRegistered(strategyContestants(), name, '--strategies'));
   const external = [...new Set(options.external)] as ExternalName[];

@@ -1,4 +1,5 @@
 import { MAX_WATCHED } from '../../peer/accumulator/guards/poisoning-detector.ts';
+import { foreignSettingError, type GivenExchange } from '../../peer/strategies/exchange-settings.ts';
 import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
 import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';
@@ -23,7 +24,7 @@ export function requireKnownParts({
   compression,
   task,
 }: Pick<Manifest, 'peers' | 'training' | 'compression'> & {
-  readonly exchange: Pick<Manifest['exchange'], 'strategy' | 'untrusted'>;
+  readonly exchange: GivenExchange;
   readonly data: Omit<Manifest['data'], 'path'>;
   readonly task?: { readonly name: string | null } | undefined;
 }): void {
@@ -38,16 +39,11 @@ export function requireKnownParts({
   for (const name of [compression.coder].flat()) codersNamed(name);
   const { allowsUntrusted } = strategyNamed(exchange.strategy);
   if (!exchange.untrusted) return;
-  const field = 'exchange.untrusted';
-  if (!allowsUntrusted) {
-    const hint = 'set exchange.strategy to adaptive, partial or trellis';
-    const problem = `is not supported by the ${exchange.strategy} strategy`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
-  }
+  if (!allowsUntrusted) throw foreignSettingError(exchange.strategy, 'untrusted');
   if (peers > MAX_WATCHED) {
     const problem = `supports at most ${MAX_WATCHED} peers, because each peer monitors all others`;
     const hint = 'use fewer peers, or set exchange.untrusted to false';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'exchange.untrusted', problem, hint });
   }
 }
 

@@ -20,7 +20,7 @@ export class Schedule {
 
   /** Returns the learning rate after `swarmSamples`, before the contribution factor is applied. */
   rate(swarmSamples: number): number {
-    const { learningRate, schedule, warmup = 0 } = this.#manifest.training;
+    const { learningRate, schedule, warmup } = this.#manifest.training;
     const progress = this.progress(swarmSamples);
     return learningRate * factorOf(schedule, progress) * warmupFactor(progress, warmup);
   }

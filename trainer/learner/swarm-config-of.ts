@@ -1,3 +1,4 @@
+import { exchangeConfigOf } from '../../peer/strategies/exchange-settings.ts';
 import { contributionFactor, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { type Layout, trainableLayout } from '../../src/config/variable-layout.ts';
 import { withoutSource } from '../../src/methods/method-code.ts';
@@ -18,14 +19,14 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
     layout,
     totalParameters: all.size,
     batchSize: manifest.training.batchSize,
-    exchange,
+    exchange: exchangeConfigOf(exchange),
     evaluation,
     target,
     targetMargin: maxAllowedLoss(manifest),
     compresses: manifest.compression.enabled && kindsOfReplica(manifest).some((kind) => kind !== null),
     limits,
     maxUpdateNorm: updateNormLimit(manifest, layout),
-    ...(manifest.training.guard === false && { isUnguarded: true }),
+    ...(!manifest.training.guard && { isUnguarded: true }),
     ...(manifest.code && { code: manifest.code }),
     manifest: withoutSource(manifest),
   };
@@ -39,8 +40,9 @@ export function swarmConfigOf(manifest: Manifest): SwarmConfig {
  * their number. See peer/accumulator/README.md.
  */
 export function updateNormLimit(manifest: Manifest, { size }: Pick<Layout, 'size'>): number | null {
-  const { training, exchange, peers } = manifest;
-  if (exchange.untrusted !== true) return null;
+  const { training, peers } = manifest;
+  const exchange = exchangeConfigOf(manifest.exchange);
+  if (!exchange.untrusted) return null;
   const longestStep = optimizerOf(training).longestStep?.(training, size) ?? Math.sqrt(size);
   const contribution = contributionFactor(exchange.contribution, peers, exchange.localSteps);
   const step = training.learningRate * contribution * longestStep;

@@ -1,4 +1,4 @@
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import type { Warning } from '../../src/support/warnings.ts';
 import { budgetOf, hostOnlyMethod } from '../compression/model/budget.ts';
 import { type Compute, hasDeviceMemory, isGpu } from '../compute/compute.ts';
@@ -35,7 +35,7 @@ function prefersDevice({ compute, isOnDevice }: Device, { exchange, training, mo
   const isSupported = compute.differentiate !== undefined && optimizerOf(training).onDevice !== undefined;
   return (
     (isOnDevice || isGpu(compute.backend) || (hasDeviceMemory(compute.backend) && work >= MIN_DEVICE_WORK)) &&
-    strategyOf(exchange).isPlanned === true &&
+    strategyNamed(exchange.strategy).isPlanned === true &&
     isSupported
   );
 }

@@ -1,4 +1,4 @@
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { assignedGpu } from '../../runner/local/nvidia-gpus.ts';
 import type { BackendName } from '../../src/config/backends.ts';
 import { trainableLayout } from '../../src/config/variable-layout.ts';
@@ -55,7 +55,7 @@ export function requireHostMemory({ model, exchange }: Manifest, peers: number, 
   const { size } = trainableLayout(modelSpecOf(model.topology).layout);
   // The copies of a small model are not what limits a swarm, and simulated peers share most of them.
   if (size <= MAX_PINNED_PARAMETERS) return;
-  if (!strategyOf(exchange).isPlanned) {
+  if (!strategyNamed(exchange.strategy).isPlanned) {
     const problem = `pinned plans and baselines take at most ${formatCount(MAX_PINNED_PARAMETERS)} parameters`;
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'exchange', problem, hint: 'use the default exchange' });
   }

@@ -4,6 +4,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { BuildFailure, Plugin } from 'esbuild';
+import { exchangeConfigOf, resolveExchange } from '../../peer/strategies/exchange-settings.ts';
 import { customName, type DefinedMethod, definedMethod, plainName } from '../../src/methods/defined-methods.ts';
 import type { MethodKind } from '../../src/methods/definitions.ts';
 import { codeChecksum, loadMethod, OWN_MODULE_HINT, RUNTIME_VARIABLE } from '../../src/methods/method-code.ts';
@@ -41,12 +42,13 @@ export async function withMethodCode(manifest: Manifest): Promise<Manifest> {
   const code = { sha256: codeChecksum(source), source };
   for (const { kind, definition } of methods) loadMethod(kind, definition.name, code);
   const marked = (kind: MethodKind, name: string) => (definedMethod(kind, name) ? customName(name) : name);
-  const parametersOf = (section: 'exchange' | 'compression') => {
-    const own = methods.filter(({ kind }) => (kind === 'strategy') === (section === 'exchange'));
-    const values = own.map(({ definition }) => parameterValues(manifest[section], definition.parameters));
-    return values.some((each) => Object.keys(each).length > 0) && { parameters: Object.assign({}, ...values) };
-  };
   const { exchange, compression } = manifest;
+  const strategy = marked('strategy', exchange.strategy);
+  const compressors = methods.filter(({ kind }) => kind !== 'strategy');
+  const values = compressors.map(({ definition }) => parameterValues(compression, definition.parameters));
+  const parameters = values.some((each) => Object.keys(each).length > 0) && {
+    parameters: Object.assign({}, ...values),
+  };
   const names = (['pruner', 'quantizer'] as const).flatMap((kind) => {
     const given = compression[kind];
     if (given === undefined || !compression.enabled) return [];
@@ -54,8 +56,9 @@ export async function withMethodCode(manifest: Manifest): Promise<Manifest> {
   });
   return {
     ...manifest,
-    exchange: { ...exchange, strategy: marked('strategy', exchange.strategy), ...parametersOf('exchange') },
-    compression: { ...compression, ...Object.fromEntries(names), ...parametersOf('compression') },
+    // What a user's strategy fixes becomes a setting, so that the manifest can be read without its code.
+    exchange: strategy === exchange.strategy ? exchange : resolveExchange({ ...exchangeConfigOf(exchange), strategy }),
+    compression: { ...compression, ...Object.fromEntries(names), ...parameters },
     code,
   };
 }

@@ -1,7 +1,5 @@
 import { type Checkpoint, invalidCheckpoint } from '../../peer/checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../../peer/checkpoint/checkpoint-format.ts';
-import { parseSavedManifest } from '../../peer/checkpoint/saved-manifest.ts';
-import { check } from '../../src/config/check.ts';
 import { isTrainable, trainableLayout } from '../../src/config/variable-layout.ts';
 import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
@@ -15,10 +13,8 @@ import type { Container } from '../formats/mur/container.ts';
 import { usageOfData } from '../learner/model-file.ts';
 import { runDataOf } from '../learner/run-data.ts';
 import { type InitialWeights, openStart, readStart, startValues } from '../learner/start-values.ts';
-import { manifestSchema } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
-
-const NAMING = { name: 'its manifest', hint: () => 'it was not written by the built-in trainer' };
+import { savedManifestOf } from '../upgrade-manifest.ts';
 
 /**
  * Reads the shared weights of a peer's checkpoint as the initial weights of a new run. Throws CONFIG_INVALID.
@@ -35,7 +31,7 @@ export async function readCheckpointAsStart(path: string, assumed: InitialWeight
     const { run } = checkpoint.head;
     if (run.kind === 'loop')
       throw invalidCheckpoint('manifest', "is missing, because a user's own loop wrote the file");
-    const origin = run.json === null ? assumed : check(manifestSchema, parseSavedManifest(run.json), NAMING);
+    const origin = run.json === null ? assumed : savedManifestOf(run.json);
     const fingerprint = formatFingerprint(zeroFingerprint);
     const { topology } = modelSpecOf(origin.model.topology);
     return { model: { name: origin.model.name, topology }, fingerprint, tensors: await tensorsOf(checkpoint, origin) };
@@ -56,7 +52,7 @@ export async function readCheckpointUsage(path: string): Promise<Pick<Container,
   // Only the oldest formats need the number of parameters.
   const run = file && openCheckpoint(contentOfFile(file), 0).head.run;
   if (run?.kind !== 'manifest' || run.json === null) return null;
-  const origin = check(manifestSchema, parseSavedManifest(run.json), NAMING);
+  const origin = savedManifestOf(run.json);
   const model = { name: origin.model.name, topology: modelSpecOf(origin.model.topology).topology };
   if (origin.data.path === null && origin.data.kind !== 'text') return { model };
   const data = runDataOf(origin, await openStart(origin));

@@ -1,8 +1,6 @@
 import type * as z from 'zod';
-import { withExchangeDefaults } from '../../peer/strategies/exchange-defaults.ts';
+import { requireOwnSettings } from '../../peer/strategies/exchange-settings.ts';
 import { check, isSection } from '../../src/config/check.ts';
-import { withCurrentNames } from '../../src/config/former-names.ts';
-import type { simulationSchema } from '../../src/config/simulation.ts';
 import type { PrunerDefinition, QuantizerDefinition, StrategyDefinition } from '../../src/methods/definitions.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
@@ -15,71 +13,45 @@ import { withDefaultModel, withTrainingDefaults } from './training-defaults.ts';
 type ScenarioInput = z.input<typeof scenarioSchema>;
 type Section<Name extends keyof ScenarioInput> = NonNullable<ScenarioInput[Name]>;
 type PerPeer<T> = T | T[];
-type WidenedField = 'model' | 'task' | 'data' | 'training' | 'exchange' | 'compression' | 'limits' | 'simulation';
+type WidenedField = 'model' | 'task' | 'exchange' | 'compression' | 'limits';
 
 /** A scenario as a script writes it. */
 export type ScenarioDefinition = Omit<ScenarioInput, WidenedField> & {
-  readonly data?: Omit<Section<'data'>, 'kind' | 'shards'> & {
-    readonly kind?: Section<'data'>['kind'] | 'pictures';
-    readonly shards?: Section<'data'>['shards'] | 'dealt';
-  };
-  readonly training?: Section<'training'> & {
-    /** @deprecated Write `batchSize`. */
-    readonly batch?: number;
-    /** @deprecated Write `learningRate`. */
-    readonly rate?: number;
-    /** @deprecated Write `weightDecay`. */
-    readonly decay?: number;
-    /** @deprecated Write `optimizer`. */
-    readonly optimiser?: string;
-  };
   readonly compression?: Omit<Section<'compression'>, 'pruner' | 'quantizer'> & {
     readonly pruner?: PerPeer<string | PrunerDefinition> | undefined;
     readonly quantizer?: PerPeer<string | QuantizerDefinition> | undefined;
-    /** @deprecated Write `quantizer`. */
-    readonly quantiser?: string | string[];
-    /** @deprecated Write `regularizer`. */
-    readonly regulariser?: string | string[];
   };
   /** Defaults to a model that fits the data. */
   readonly model?: ModelSource;
   /** A string is short for `{ name }`. */
   readonly task?: z.input<typeof scenarioSchema>['task'] | TaskName;
-  /** `'auto'` is short for `{ control: 'auto' }`. */
-  readonly exchange?:
-    | (Omit<Section<'exchange'>, 'strategy'> & {
-        readonly strategy?: Section<'exchange'>['strategy'] | StrategyDefinition;
-      })
-    | 'auto'
-    | undefined;
+  readonly exchange?: Omit<Section<'exchange'>, 'strategy'> & {
+    readonly strategy?: Section<'exchange'>['strategy'] | StrategyDefinition;
+  };
   readonly limits: Omit<Section<'limits'>, 'samples' | 'epochs'> &
     ({ readonly samples: number } | { readonly epochs: number });
-  readonly simulation?: z.input<typeof simulationSchema> & {
-    /** @deprecated Write `faults`. */
-    readonly happenings?: z.input<typeof simulationSchema>['faults'];
-  };
 };
 /** A scenario with every default filled in. */
 export type Scenario = z.output<typeof scenarioSchema>;
 
 /** Validates a definition and fills in its defaults. Throws CONFIG_INVALID. */
 export function resolveScenario(definition: unknown): Scenario {
+  const scenario = resolveOverridden(definition);
+  requireOwnSettings(scenario.exchange);
+  return scenario;
+}
+
+/**
+ * Like `resolveScenario`, but keeps the settings of other strategies. An override may have replaced the scenario's own
+ * strategy, and a comparison passes its settings to all that have them.
+ */
+export function resolveOverridden(definition: unknown): Scenario {
   const { data } = (definition ?? {}) as { data?: { path?: unknown; testPath?: unknown } | null };
   refuseEmptyPath('data.path', data?.path);
   refuseEmptyPath('data.testPath', data?.testPath);
   const hint = (field: string) => `set it in the scenario or with --set ${field}=...`;
-  const scenario = check(
-    scenarioSchema,
-    withSampleLimit(
-      withExchangeDefaults(
-        withTrainingDefaults(withDefaultModel(withSites(withCompression(expandShorthands(definition))))),
-      ),
-    ),
-    {
-      name: 'the scenario',
-      hint,
-    },
-  );
+  const completed = withTrainingDefaults(withDefaultModel(withSites(withCompression(expandShorthands(definition)))));
+  const scenario = check(scenarioSchema, withSampleLimit(completed), { name: 'the scenario', hint });
   requireKnownParts(scenario);
   requireCompressionParameters(scenario.compression);
   if (scenario.newHead && scenario.start === null) {
@@ -98,13 +70,16 @@ export function resolveScenario(definition: unknown): Scenario {
   return scenario;
 }
 
-/** Expands shorthands and replaces former names. Throws CONFIG_INVALID. */
+/** Throws CONFIG_INVALID if a definition has a setting of another strategy, even if it is incomplete. */
+export function requireOwnExchange(definition: ScenarioDefinition): void {
+  const { data: exchange } = scenarioSchema.shape.exchange.safeParse(expandShorthands(definition).exchange);
+  if (exchange !== undefined) requireOwnSettings(exchange);
+}
+
+/** Replaces a task's name with its section, and methods with their names. Throws CONFIG_INVALID. */
 export function expandShorthands<T>(definition: T): T {
-  const { exchange, task } = (definition ?? {}) as { exchange?: unknown; task?: unknown };
-  let written = definition;
-  if (exchange === 'auto') written = { ...written, exchange: { control: 'auto' } };
-  if (typeof task === 'string') written = { ...written, task: { name: task } };
-  return withMethodNames(withCurrentNames(written));
+  const { task } = (definition ?? {}) as { task?: unknown };
+  return withMethodNames(typeof task === 'string' ? { ...definition, task: { name: task } } : definition);
 }
 
 /** A definition that says how to compress enables compression, unless it sets `enabled` itself. */

@@ -8,8 +8,8 @@ const RESIDUAL_PEERS = 8;
  * error to every shared weight, which only a lookahead on the residual cancels. See docs/reference/strategies.md.
  */
 export function exchangeWarning({ exchange, peers, data }: Manifest): string | null {
-  const { strategy, lookahead } = exchange;
-  if (strategy !== 'trellis' || peers === 1) return null;
+  if (exchange.strategy !== 'trellis' || peers === 1) return null;
+  const { lookahead } = exchange;
   const factor = Math.sqrt(peers);
   const isRecent =
     lookahead === 'recent' || peers > RESIDUAL_PEERS || data.labelsPerPeer !== null || data.dirichlet !== undefined;

@@ -1,10 +1,10 @@
 /** Finds the settings of a scenario that have no effect on its run. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { ignoredExchangeSettings } from '../../peer/strategies/exchange-settings.ts';
+import { exchangeConfigOf, foreignSettingError, foreignSettings } from '../../peer/strategies/exchange-settings.ts';
 import { DEFAULT_QUANTIZER, quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
-import { currentPath } from '../../src/config/former-names.ts';
 import type { Override } from '../../src/config/overrides.ts';
+import { isGossip } from '../../src/config/swarm-config.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatCount, formatList } from '../../src/support/format.ts';
 import { SMALL_TENSOR_SIZE } from '../compression/model/codebooks.ts';
@@ -28,15 +28,19 @@ type Section = 'data' | 'training' | 'compression' | 'simulation';
 
 export function ignoredSettings(scenario: Scenario): IgnoredSettings[] {
   const { exchange, peers, mode, training, simulation } = scenario;
+  const foreign = foreignSettings(exchange);
+  const hasFeeds = exchange.feeds !== undefined && !foreign.includes('feeds');
+  const hasUnusedFeeds = hasFeeds && !isGossip({ peers, exchange: exchangeConfigOf(exchange) });
   const all = [
     {
       fields: mode === 'real' ? changedFields(scenario, 'simulation', Object.keys(simulation)) : [],
       reason: 'on real processes, only with --mode simulated',
     },
     {
-      fields: ignoredExchangeSettings(exchange, peers).map((field) => `exchange.${field}`),
-      reason: 'with this strategy and topology',
+      fields: foreign.map((field) => `exchange.${field}`),
+      reason: 'with this strategy',
     },
+    { fields: hasUnusedFeeds ? ['exchange.feeds'] : [], reason: 'without gossip' },
     {
       fields: optimizerOf(training).isNormalized ? [] : changedFields(scenario, 'training', ['beta2']),
       reason: `with the optimizer ${training.optimizer}`,
@@ -52,7 +56,9 @@ export function ignoredSettings(scenario: Scenario): IgnoredSettings[] {
  * scenario's own fields only get a warning, because they may apply with other flags.
  */
 export function requireEffect(scenario: Scenario, overrides: readonly Override[]): void {
-  const paths = overrides.map(({ path }) => `${currentPath(path).join('.')}.`);
+  const paths = overrides.map(({ path }) => `${path.join('.')}.`);
+  const foreign = foreignSettings(scenario.exchange).find((field) => paths.includes(`exchange.${field}.`));
+  if (foreign !== undefined) throw foreignSettingError(scenario.exchange.strategy, foreign);
   for (const { fields, reason } of ignoredSettings(scenario)) {
     const field = fields.find((each) => paths.some((path) => path.startsWith(`${each}.`)));
     if (field !== undefined) throw configError(field, `has no effect ${reason}`, 'remove its --set');

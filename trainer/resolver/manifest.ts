@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
-import { check } from '../../src/config/check.ts';
 import { perfect } from '../../src/config/metrics.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatQuantity } from '../../src/support/format.ts';
@@ -14,9 +13,7 @@ import { usageOfData } from '../learner/model-file.ts';
 import { peerShard } from '../learner/peer-shard.ts';
 import { runDataOf } from '../learner/run-data.ts';
 import { requireReachableSizes } from '../learner/size-goal.ts';
-import { MANIFEST_VERSION, type Manifest, manifestSchema } from '../manifest.ts';
-import { DEFAULT_BETA2 } from '../optimizers/adamw.ts';
-import { DEFAULT_OPTIMIZER } from '../optimizers/optimizers.ts';
+import { checkManifest, MANIFEST_VERSION, type Manifest, UNCOMPRESSED } from '../manifest.ts';
 import { type LabeledData, requireEvenBatchStatistics } from './batch-norm.ts';
 import { withMethodCode } from './bundle-methods.ts';
 import { dataSpecOf, dependsOnSeed, openAt, privateDataPaths } from './data.ts';
@@ -63,9 +60,10 @@ export async function manifestOf(
     },
     ...task,
     data: placed,
-    training: trainingOf(scenario.training),
+    training: scenario.training,
     exchange: resolveExchange(scenario.exchange),
-    compression: { ...compression, enabled: compression.enabled || compression.goal !== undefined },
+    compression:
+      compression.enabled || compression.goal !== undefined ? { ...compression, enabled: true } : UNCOMPRESSED,
     evaluation: {
       samples: evaluation.samples,
       everySamples:
@@ -77,7 +75,7 @@ export async function manifestOf(
     backend,
   };
   const checked = { name: 'the manifest', hint: (field: string) => `set ${field} in the scenario` };
-  const result = check(manifestSchema, manifest, checked);
+  const result = checkManifest(manifest, checked);
   requirePrunable(result);
   return withMethodCode(result);
 }
@@ -85,25 +83,6 @@ export async function manifestOf(
 /** The factor that converts a scenario's sample counts to the manifest's, which are totals over all peers. */
 export function peersCounted({ limits, peers }: Scenario): number {
   return limits.per === 'peer' ? peers : 1;
-}
-
-/** Omits optional fields that have their default, which keeps manifest digests stable. */
-export function trainingOf({
-  optimizer,
-  weightDecay,
-  beta2,
-  warmup,
-  guard,
-  ...training
-}: Scenario['training']): Manifest['training'] {
-  return {
-    ...training,
-    ...(optimizer !== DEFAULT_OPTIMIZER && { optimizer }),
-    ...(weightDecay !== 0 && { weightDecay }),
-    ...(beta2 !== DEFAULT_BETA2 && { beta2 }),
-    ...(warmup !== 0 && { warmup }),
-    ...(guard === false && { guard }),
-  };
 }
 
 /** Throws CONFIG_INVALID if the peers cannot cover all classes with `data.labelsPerPeer` labels each. */

@@ -3,7 +3,7 @@ import { type Dataset, sampleSize } from '../data/dataset.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { dataSpecOf, openAt, openScenarioData, privateDataFolders } from './data.ts';
 import { withSavedModel } from './data-defaults.ts';
-import { expandShorthands, resolveScenario, type Scenario, type ScenarioDefinition } from './define-scenario.ts';
+import { expandShorthands, resolveOverridden, type Scenario, type ScenarioDefinition } from './define-scenario.ts';
 import { modelOf } from './model.ts';
 import { nonlinearity } from './nonlinearity.ts';
 import type { ModelSource } from './schema.ts';
@@ -46,9 +46,9 @@ const MAX_SMALL_MODEL_PARAMETERS = 100_000;
 /** The maximum number of input values used to estimate the variance. */
 const MAX_VARIANCE_VALUES = 1_000_000;
 
-/** Like `resolveScenario`, but also resolves the defaults for tables and numeric arrays. Throws any error from opening the data. */
+/** Like `resolveOverridden`, but also resolves the defaults for tables and numeric arrays. Throws any error from opening the data. */
 export async function resolveScenarioForData(given: ScenarioDefinition, workingFolder: string): Promise<Scenario> {
-  const general = resolveScenario(await withSavedModel(given, workingFolder));
+  const general = resolveOverridden(await withSavedModel(given, workingFolder));
   const definition = expandShorthands(given);
   const { data, task } = general;
   const hasLocalData = data.path !== null || data.testPath !== undefined;
@@ -65,12 +65,12 @@ export async function resolveScenarioForData(given: ScenarioDefinition, workingF
   const { rows, largest } = await sitesOf(general, workingFolder, dataset);
   const share = nonlinearity(largest);
   const decay = weightDecay(rows, inputVariance(largest), share);
-  const exchange = definedFields(definition.exchange as Exclude<ScenarioDefinition['exchange'], string>);
+  const exchange = definedFields(definition.exchange);
   const withDefaults = (model: ModelSource, isSmall: boolean) => {
     const exchangeDefaults = { staleness: STALENESS, ...(isSmall && SMALL_MODEL_EXCHANGE) };
     const factor = DECAY_FACTORS.get(model) ?? 1;
     const training = { ...TRAINING, momentum: momentum(share), weightDecay: rounded(factor * decay) };
-    return resolveScenario({
+    return resolveOverridden({
       ...definition,
       model,
       // Set the task explicitly, so that the data is not read again to infer it.

@@ -2,7 +2,7 @@ import type { LayersModel } from '@tensorflow/tfjs-layers';
 import * as z from 'zod';
 import type { StrategyName } from '../../peer/strategies/registry.ts';
 import { simulationSchema } from '../../src/config/simulation.ts';
-import { defaultExchange, MAX_PEERS } from '../../src/config/swarm-config.ts';
+import { defaultExchange, exchangeSchema, MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { DataSourceName } from '../data/data-sources.ts';
 import { manifestSchema } from '../manifest.ts';
 import type { Network } from '../models/network.ts';
@@ -21,7 +21,7 @@ export type BuiltModel = LayersModel | Network;
  */
 export type ModelSource = string | BuiltModel | ((data: DataShapes) => BuiltModel);
 
-const { name, seed, peers, data, training, exchange, compression, evaluation, target, limits, backend, task } =
+const { name, seed, peers, data, training, compression, evaluation, target, limits, backend, task } =
   manifestSchema.shape;
 
 /** Narrows a string to a registry's names, so that editors suggest them. */
@@ -146,71 +146,65 @@ export const scenarioSchema = z.strictObject({
       l1: training.shape.l1
         .default(0)
         .meta({ doc: 'Strength of the sparsity regularizer, which acts until pruning ends.' }),
-      optimizer: training.shape.optimizer.unwrap().default(DEFAULT_OPTIMIZER).meta({
+      optimizer: training.shape.optimizer.default(DEFAULT_OPTIMIZER).meta({
         doc: '`sgd`, `nesterov`, `adam`, `adamw` or `muon`. Each has its own defaults for the other training fields.',
       }),
       weightDecay: training.shape.weightDecay
-        .unwrap()
         .default(0)
         .meta({ doc: 'Weight decay, as in PyTorch. It skips biases and normalization parameters.' }),
-      beta2: training.shape.beta2
-        .unwrap()
-        .default(DEFAULT_BETA2)
-        .meta({ doc: 'Beta2 for `adam`, `adamw` and `muon`.' }),
+      beta2: training.shape.beta2.default(DEFAULT_BETA2).meta({ doc: 'Beta2 for `adam`, `adamw` and `muon`.' }),
       warmup: training.shape.warmup
-        .unwrap()
         .default(0)
         .meta({ doc: 'Fraction of the run over which the learning rate warms up.' }),
-      guard: training.shape.guard.meta({
-        doc: 'Whether rounds that seem to diverge are discarded. Defaults to true. Numbers that are not finite always are.',
+      guard: training.shape.guard.default(true).meta({
+        doc: 'Whether rounds that seem to diverge are discarded. Numbers that are not finite always are.',
       }),
     })
     .prefault({}),
   exchange: z
     .strictObject({
-      strategy: nameOf<StrategyName>(exchange.shape.strategy).default('adaptive').meta({
-        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), a baseline such as `all-reduce`, `dense` or `none`, or the result of `defineStrategy`. The default is `partial` with `untrusted`, and if any field from `localSteps` to `staleness` is set. `adaptive` chooses those itself.',
+      strategy: nameOf<StrategyName>(exchangeSchema.shape.strategy).default('adaptive').meta({
+        doc: '`adaptive` (planned from the measured link), `partial` (top-k with fixed settings), `trellis` (trellis-coded quantization), a baseline such as `all-reduce`, `dense` or `none`, or the result of `defineStrategy`. A field of another strategy is an error. `adaptive` has none of those from `localSteps` to `staleness`.',
       }),
-      control: exchange.shape.control.optional().meta({
-        doc: 'With `partial` and `trellis`, `auto` selects the `adaptive` strategy, and `fixed` (the default) keeps the plan as set.',
-      }),
-      budgetBytesPerSecond: exchange.shape.budgetBytesPerSecond.default(defaultExchange.budgetBytesPerSecond).meta({
-        doc: "Caps each peer's average upload rate, with the `adaptive` strategy.",
-      }),
-      localSteps: exchange.shape.localSteps
+      budgetBytesPerSecond: exchangeSchema.shape.budgetBytesPerSecond
+        .default(defaultExchange.budgetBytesPerSecond)
+        .meta({
+          doc: "Caps each peer's average upload rate, with the `adaptive` strategy.",
+        }),
+      localSteps: exchangeSchema.shape.localSteps
         .optional()
         .meta({ doc: 'Optimizer steps between two updates. Defaults to 4, or to the value of a baseline.' }),
-      partitions: exchange.shape.partitions.optional().meta({
+      partitions: exchangeSchema.shape.partitions.optional().meta({
         doc: 'Number of slices of the model. Each update covers one of them. The default is 4, except that `ako` derives it from the link.',
       }),
-      density: exchange.shape.density.optional().meta({
+      density: exchangeSchema.shape.density.optional().meta({
         doc: "Fraction of a partition's entries that an update sends. `trellis` sends the same number of bytes. Defaults to 0.01, or to the value of a baseline.",
       }),
-      warmup: exchange.shape.warmup
+      warmup: exchangeSchema.shape.warmup
         .optional()
         .meta({ doc: 'Densities of the first passes over all partitions. Defaults to `[0.25, 0.06, 0.015]`.' }),
-      lookahead: exchange.shape.lookahead.optional().meta({
+      lookahead: exchangeSchema.shape.lookahead.optional().meta({
         doc: 'How much of its unsent progress a peer adds to the shared weights while training: `auto` (the default), `recent`, or a factor on the residual.',
       }),
-      contribution: exchange.shape.contribution.optional().meta({
+      contribution: exchangeSchema.shape.contribution.optional().meta({
         doc: '`mean` (the default) divides each step by the number of peers, `sqrt` by about its square root, and `sum` not at all.',
       }),
-      staleness: exchange.shape.staleness
+      staleness: exchangeSchema.shape.staleness
         .optional()
         .meta({ doc: 'A peer pauses when a receiver is this many of its updates behind. Defaults to 32.' }),
-      topology: exchange.shape.topology.optional().meta({
+      topology: exchangeSchema.shape.topology.optional().meta({
         doc: '`direct` connects all peers, and `gossip` relays through a few neighbors. `auto` (the default) uses gossip above 16 peers.',
       }),
-      feeds: exchange.shape.feeds
+      feeds: exchangeSchema.shape.feeds
         .optional()
         .meta({ doc: 'Number of neighbors that a peer receives updates from in gossip. Defaults to 6.' }),
-      parameters: exchange.shape.parameters.meta({
+      parameters: exchangeSchema.shape.parameters.meta({
         doc: 'Parameters that only some strategies have, by name, as in `{ outerLearningRate: 0.5 }` for `diloco`.',
       }),
-      latticeBits: exchange.shape.latticeBits
+      latticeBits: exchangeSchema.shape.latticeBits
         .default(defaultExchange.latticeBits)
         .meta({ doc: 'Fractional bits of the fixed-point shared weights.' }),
-      untrusted: exchange.shape.untrusted.unwrap().default(false).meta({
+      untrusted: exchangeSchema.shape.untrusted.default(false).meta({
         doc: 'Bounds and signs updates, and expels peers that poison the model. For up to 64 peers with IID data.',
       }),
     })

@@ -1,17 +1,17 @@
 import type { Mismatch } from '../../runner/results/logs/one-run.ts';
 import type { PeerProcessLog } from '../../runner/results/logs/peer-process-log.ts';
 import { listeningOf } from '../../runner/results/logs/peer-process-log.ts';
-import { manifestDigest } from '../../src/config/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { formatCount } from '../../src/support/format.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
+import { acceptedDigests } from '../upgrade-manifest.ts';
 
 /** Returns the test of whether a process can have trained the run of this manifest. */
 export function manifestMismatch(manifest: Manifest, processes: readonly PeerProcessLog[]): Mismatch {
-  const digest = manifestDigest(manifest);
+  const digests = acceptedDigests(manifest);
   const { size } = modelSpecOf(manifest.model.topology).layout;
-  const hasDigest = (log: PeerProcessLog) => (listeningOf(log)?.manifest ?? digest) === digest;
+  const hasDigest = (log: PeerProcessLog) => digests.includes(listeningOf(log)?.manifest ?? digests[0]!);
   // A run may resume with other limits, which change its digest. The checkpoint then vouches for the earlier processes.
   const resumedAtMs = new Map<PeerName, number>();
   for (const log of processes.filter(hasDigest)) {

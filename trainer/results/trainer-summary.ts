@@ -1,4 +1,4 @@
-import { strategyOf } from '../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../peer/strategies/registry.ts';
 import type { PeerMetrics, RunMetrics } from '../../runner/events/run-metrics.ts';
 import type { PeerSummary, RunSummary, Spread } from '../../runner/results/summary/summary.ts';
 import { representativePeers, spread, summarizeRun } from '../../runner/results/summary/summary.ts';
@@ -62,7 +62,7 @@ export function summarize(manifest: Manifest, metrics: RunMetrics): Summary {
     ...(denseSeconds !== null && { timeToDenseTargetSeconds: denseSeconds }),
     appliedShareWhileRunning: metrics.appliedShareWhileRunning,
     ...common,
-    ...(!strategyOf(manifest.exchange).isShared && { fingerprintsEqual: null, vectorsEqual: null }),
+    ...(!strategyNamed(manifest.exchange.strategy).isShared && { fingerprintsEqual: null, vectorsEqual: null }),
     peers,
   };
 }

@@ -7,12 +7,12 @@ import type { PeerSummary } from '../../runner/results/summary/summary.ts';
 import type { Column, FetchedLaunch, LaunchRules, Workload } from '../../runner/results/workload.ts';
 import { CLEAN_CODES, FILES } from '../../runner/ssh/agent/protocol.ts';
 import type { MetricName } from '../../src/config/metrics.ts';
-import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isGossip } from '../../src/config/swarm-config.ts';
+import { withoutSource } from '../../src/methods/method-code.ts';
 import { formatBytes, formatCount, formatPercent, formatQuantity, formatScore } from '../../src/support/format.ts';
 import type { Manifest } from '../manifest.ts';
 import { START_FILE } from '../resolver/manifest.ts';
-import { manifestJson } from '../run/manifest-file.ts';
+import { acceptedDigests } from '../upgrade-manifest.ts';
 import { manifestMismatch } from './manifest-mismatch.ts';
 import type { TrainerExtras } from './trainer-lines.ts';
 import { trainerLines } from './trainer-lines.ts';
@@ -36,9 +36,9 @@ export function trainerWorkload(manifest: Manifest, extras: TrainerExtras = {}):
   return {
     unit: 'samples',
     outline: manifest,
-    digest: manifestDigest(manifest),
+    digests: acceptedDigests(manifest),
     mayGossip: isGossip(manifest),
-    settingsFiles: { 'manifest.json': manifestJson(manifest) },
+    settingsFiles: { 'manifest.json': withoutSource(manifest) },
     heading: `${name}: ${formatQuantity(peers, 'peer')}, ${exchange.strategy}, ${model.name}, seed ${seed}`,
     launch,
     // The peers decide when the target is reached, and report that in an event of its own.

@@ -5,12 +5,12 @@ import { pipeline } from 'node:stream/promises';
 import type { Network } from '../../protocols/network.ts';
 import { fetchRunFile } from '../../protocols/run-files/run-files.ts';
 import { type VisitInit, visitSwarm } from '../../runner/keys/visit-swarm.ts';
-import { manifestDigest } from '../../src/config/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
+import { acceptedDigests } from '../upgrade-manifest.ts';
 import { type DataChoices, withChosenData } from './local-data.ts';
 import { MAX_MANIFEST_BYTES, parseManifest } from './manifest-file.ts';
 
@@ -37,7 +37,7 @@ export function fetchRun(init: FetchRunInit): Promise<Manifest> {
       { source, file: 'manifest', maxBytes: MAX_MANIFEST_BYTES },
     );
     const fetched = parseManifest(`the manifest from peer ${source}`, (await buffer(pieces)).toString());
-    if (manifestDigest(fetched) !== digest) {
+    if (!acceptedDigests(fetched).includes(digest)) {
       // A peer is asked twice, so that others have had time to connect.
       const areAllAsked = [source, ...network.connected].every((peer) => ofOtherRuns.has(peer));
       ofOtherRuns.add(source);

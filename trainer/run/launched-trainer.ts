@@ -5,11 +5,11 @@ import { FILES, pathFromHome } from '../../runner/ssh/agent/protocol.ts';
 import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import type { WorkingCopy } from '../../runner/ssh/uploads.ts';
 import type { BackendName } from '../../src/config/backends.ts';
+import { withoutSource } from '../../src/methods/method-code.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { pathsOfShard } from '../learner/run-data.ts';
 import type { Manifest } from '../manifest.ts';
 import { START_FILE } from '../resolver/manifest.ts';
-import { manifestJson } from './manifest-file.ts';
 import { methodsFiles } from './methods-file.ts';
 
 export interface TrainerLaunchOptions {
@@ -39,7 +39,7 @@ export function launchedTrainer(
     ...(testPath && { testPath: onHost(testPath, copy) }),
   };
   const remote = { ...manifest, data: { ...manifest.data, ...places } };
-  const files = new Map<string, Uint8Array>([['manifest.json', Buffer.from(JSON.stringify(manifestJson(remote)))]]);
+  const files = new Map<string, Uint8Array>([['manifest.json', Buffer.from(JSON.stringify(withoutSource(remote)))]]);
   for (const [name, content] of methodsFiles(manifest)) files.set(name, content);
   if (weights !== null) files.set(START_FILE, weights);
   const isCommon = manifest.data.shards !== 'own' && !paths && (data === undefined || resolve(data) === path);
@@ -50,7 +50,7 @@ export function launchedTrainer(
   };
   return {
     name: manifest.name,
-    settingsFiles: { 'manifest.json': manifestJson(manifest) },
+    settingsFiles: { 'manifest.json': withoutSource(manifest) },
     target: null,
     program: { kind: 'trainer', murmur: murmur ?? null },
     sources: {},

@@ -1,13 +1,12 @@
 import { createReadStream } from 'node:fs';
 import type { RunFile } from '../../protocols/run-files/run-files.ts';
-import { withStoredNames } from '../../src/config/former-names.ts';
 import { withoutSource } from '../../src/methods/method-code.ts';
 import type { Warn } from '../../src/support/warnings.ts';
 import type { Manifest } from '../manifest.ts';
 
 /** Yields a file for a peer that joins with an invitation. Throws if the run has no such file. */
 export async function* readRunFile(manifest: Manifest, file: RunFile, warn: Warn): AsyncIterable<Uint8Array> {
-  if (file === 'manifest') yield Buffer.from(JSON.stringify(withStoredNames(withoutLocalFields(manifest))));
+  if (file === 'manifest') yield Buffer.from(JSON.stringify(withoutLocalFields(manifest)));
   else if (manifest.start === null) throw new Error('the run starts from random weights');
   else yield* readStart(manifest.start.path, warn);
 }

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { resolve } from 'node:path';
+import type { SavedRun } from '../../peer/checkpoint/checkpoint.ts';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import { Peer } from '../../peer/learner/peer.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
-import { strategyOf } from '../../peer/strategies/registry.ts';
-import { uploadBudgetOf } from '../../peer/strategies/strategy.ts';
+import { exchangeConfigOf } from '../../peer/strategies/exchange-settings.ts';
 import { serveRunFiles } from '../../protocols/run-files/run-files.ts';
 import { LAN } from '../../protocols/transports/libp2p/host-port.ts';
 import type { ProbingNetwork } from '../../protocols/transports/libp2p/network.ts';
@@ -32,6 +32,7 @@ import { LearnerThreads } from '../learner/threads/learner-threads.ts';
 import { requireHostMemory } from '../machine/memory-needs.ts';
 import { tensorflowFolder } from '../machine/tensorflow-home.ts';
 import type { Manifest } from '../manifest.ts';
+import { upgradeSavedRun } from '../upgrade-manifest.ts';
 import { ModelOutput, prepareModelFolder } from './model-output.ts';
 import { readRunFile } from './run-files.ts';
 
@@ -208,9 +209,10 @@ async function runPeer(options: PeersOptions, wanted: number | null, resources: 
   // A supervisor gives all its peers one key.
   const probed = isSupervised() ? [] : [...join, ...(options.relays ?? [])];
   const watchJoin = (joining: Promise<void>) => unlessKeysDiffer(network, probed, warn, joining);
+  const upgradeRun = (saved: SavedRun) => upgradeSavedRun(saved, options.manifest);
   const peer = new Peer(
     { network, clock, learner, arePeersStarting, watchJoin, ...optional },
-    { config, shard, identity, join, job, emit, signal, logBytes, checkpointSeconds },
+    { config, shard, identity, join, job, emit, signal, logBytes, checkpointSeconds, upgradeRun },
   );
   await peer.run().finally(() => output?.release());
 }
@@ -230,7 +232,7 @@ async function createNetwork(
     sharedKey,
     allowed,
     lan: join.includes(LAN) ? manifestDigest(manifest) : null,
-    budget: uploadBudgetOf(manifest.exchange, strategyOf(manifest.exchange)),
+    budget: exchangeConfigOf(manifest.exchange).budgetBytesPerSecond,
     onWarning: (code, message) =>
       emit({ atMs: systemClock.nowMs(), peer: network.self, type: 'warning', code, message }),
     ...(state && { privateKey: await state.key(identityKey) }),

@@ -2,6 +2,7 @@ import type { Override } from '../../src/config/overrides.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { withDataPath } from '../resolver/data-defaults.ts';
 import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
+import { requireOwnExchange } from '../resolver/define-scenario.ts';
 import { withEpochsAsSamples } from '../resolver/epochs.ts';
 import { requireEffect } from '../resolver/ignored-settings.ts';
 import { loadScenario } from '../resolver/load.ts';
@@ -52,6 +53,7 @@ export async function scenarioWithEpochs(
     const hint = 'pass a scenario with a command to murmur run, murmur compare or murmur launch';
     throw new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint });
   }
+  requireOwnExchange(definition);
   const changed = applyOverrides(definition, overrides);
   const placed = given.data === undefined ? changed : await withDataPath(changed, given.data);
   const scenario = await resolveScenarioForData(placed, process.cwd());

@@ -6,13 +6,13 @@ import { join, resolve } from 'node:path';
 import type { RunFolder } from '../../runner/local/run-folder.ts';
 import { changedInputs, readInputs, readSettings, writeInputs } from '../../runner/local/run-inputs.ts';
 import { check } from '../../src/config/check.ts';
-import { withCurrentNames } from '../../src/config/former-names.ts';
 import { SIMULATION_FILE, type Simulation, simulationSchema } from '../../src/config/simulation.ts';
+import { withoutSource } from '../../src/methods/method-code.ts';
 import { configError } from '../../src/support/errors.ts';
 import { tokenizerCandidates } from '../data/text/text.ts';
 import type { Manifest } from '../manifest.ts';
 import { START_FILE } from '../resolver/manifest.ts';
-import { manifestJson } from './manifest-file.ts';
+import { upgradeSimulation } from '../upgrade-manifest.ts';
 import { methodsFiles, readRunnableManifest } from './methods-file.ts';
 import type { PreparedRun } from './prepared-run.ts';
 
@@ -30,7 +30,7 @@ export async function storeRun(
 ): Promise<string> {
   if (startFile !== null) await folder.write(START_FILE, startFile);
   for (const [name, content] of methodsFiles(manifest)) await folder.write(name, content);
-  const manifestFile = await folder.writeJson(MANIFEST_FILE, manifestJson(manifest));
+  const manifestFile = await folder.writeJson(MANIFEST_FILE, withoutSource(manifest));
   if (simulation !== null) await folder.writeJson(SIMULATION_FILE, simulation);
   const settings = [MANIFEST_FILE, SIMULATION_FILE];
   await writeInputs(folder, { processes, settings, paths: dataPathsOf(manifest) });
@@ -77,8 +77,7 @@ export async function readStoredRun(folder: string, dataPath?: string): Promise<
 function readSimulation(folder: string): Simulation | null {
   const json = readSettings(folder, SIMULATION_FILE);
   const name = join(folder, SIMULATION_FILE);
-  const { simulation } = withCurrentNames({ simulation: json });
   return json === null
     ? null
-    : check(simulationSchema, simulation, { name, hint: (field) => `correct ${field} in ${name}` });
+    : check(simulationSchema, upgradeSimulation(json), { name, hint: (field) => `correct ${field} in ${name}` });
 }

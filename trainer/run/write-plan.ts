@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ensureKeyFile } from '../../runner/keys/key-file.ts';
 import { writeFileAt } from '../../runner/local/output-files.ts';
+import { withoutSource } from '../../src/methods/method-code.ts';
 import { hashOf, hashOfFile } from '../../src/system/backup.ts';
 import { requireReplaceable } from '../../src/system/save-files.ts';
 import { isDownloaded } from '../data/load.ts';
@@ -13,7 +14,6 @@ import { exchangeWarning } from '../resolver/exchange-warning.ts';
 import { ignoredSettingsWarnings, unusedQuantizerWarnings } from '../resolver/ignored-settings.ts';
 import { manifestOf, requireData, requireEnoughLabels, START_FILE } from '../resolver/manifest.ts';
 import { startFileOf } from '../resolver/start.ts';
-import { manifestJson } from './manifest-file.ts';
 import { methodsFiles } from './methods-file.ts';
 
 /** Returns a scenario's manifest, its initial weights, and notes on its data. See `writePlan`. */
@@ -52,7 +52,7 @@ export async function writePlan(
   requireReplaceable(out, { field: '--out', inputs });
   const { manifest, weights, notes } = await planRun(scenario, warn);
   const start = weights && { ...manifest.start!, path: await writeInitialWeights(dirname(out), weights) };
-  const content = Buffer.from(`${JSON.stringify(manifestJson({ ...manifest, start }), null, 2)}\n`);
+  const content = Buffer.from(`${JSON.stringify(withoutSource({ ...manifest, start }), null, 2)}\n`);
   const backupFile = await writeFileAt(out, content);
   const [methods] = methodsFiles(manifest);
   const methodsFile = methods ? join(dirname(out), methods[0]) : null;

@@ -9,7 +9,7 @@ import { AssumedSwarmClock, withoutUpdates } from './isolation.ts';
 export const dense: PinnedStrategy = {
   isShared: true,
   settable: ['contribution'],
-  fixed: { control: 'fixed', localSteps: 1, partitions: 1, density: 1, warmup: [], staleness: 1 },
+  fixed: { localSteps: 1, partitions: 1, density: 1, warmup: [], staleness: 1 },
   settings: () => () => ({ localSteps: 1, partitions: 1, density: 1 }),
   lookahead: 1,
   encode: allEntries,
@@ -23,13 +23,13 @@ export const ako: PinnedStrategy = {
   isShared: true,
   followsLink: true,
   settable: ['partitions', 'contribution', 'staleness'],
-  fixed: { control: 'fixed', localSteps: 1, density: 1, warmup: [], lookahead: 1 },
+  fixed: { localSteps: 1, density: 1, warmup: [], lookahead: 1 },
   settings:
     ({ exchange, layout: { size } }) =>
     (_, linkBytesPerStep = Number.POSITIVE_INFINITY) => {
       const fitting = Math.ceil((Float32Array.BYTES_PER_ELEMENT * size) / linkBytesPerStep);
       const measured = Math.max(1, Math.min(fitting, size, MAX_PARTITIONS));
-      return { localSteps: 1, partitions: exchange.control === 'auto' ? measured : exchange.partitions, density: 1 };
+      return { localSteps: 1, partitions: exchange.followsLink ? measured : exchange.partitions, density: 1 };
     },
   encode: allEntries,
 };

@@ -11,7 +11,7 @@ export const dgc: PinnedStrategy = {
   ...partial,
   settable: ['density', 'contribution'],
   defaults: { density: 0.001 },
-  fixed: { control: 'fixed', localSteps: 1, partitions: 1, warmup: [], lookahead: 0, staleness: 1 },
+  fixed: { localSteps: 1, partitions: 1, warmup: [], lookahead: 0, staleness: 1 },
   parameters: DGC_PARAMETERS,
   settings: ({ exchange, limits }) => {
     const { localSteps, partitions } = exchange;
@@ -30,7 +30,6 @@ export const sparseLoCo: PinnedStrategy = {
   settable: ['localSteps', 'density'],
   defaults: { localSteps: 30, density: 64 / 4096 },
   fixed: {
-    control: 'fixed',
     partitions: 1,
     warmup: [],
     // Updates arrive before the next round, so with this lookahead each round starts at the shared weights.

@@ -29,8 +29,7 @@ export async function readRun(workload: Workload, files: readonly string[]): Pro
   const sample = new EventSample(workload.meetsTarget);
   const read = await readLogs(files, sample);
   const isOfAnotherRun = ({ runnerLines }: Log) =>
-    workload.digest !== null &&
-    runnerLines.some((line) => line.type === 'run-started' && line.manifest !== workload.digest);
+    runnerLines.some((line) => line.type === 'run-started' && workload.digests?.includes(line.manifest) === false);
   const logs = read.filter((log) => !isOfAnotherRun(log));
   const processes = peerProcessLogs(logs);
   const { kept, excluded } = peersOfOneRun(processes, workload.mismatchAmong(processes));

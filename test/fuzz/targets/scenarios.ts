@@ -13,7 +13,7 @@ const sound: ScenarioDefinition = {
   model: 'mlp-100',
   data: { kind: 'digits', train: 600 },
   training: { batchSize: 16, learningRate: 0.1 },
-  exchange: { localSteps: 2, warmup: [0.5, 0.1], lookahead: 'auto' },
+  exchange: { strategy: 'partial' as const, localSteps: 2, warmup: [0.5, 0.1], lookahead: 'auto' },
   evaluation: { samples: 100 },
   target: { value: 0.9 },
   limits: { samples: 100_000, seconds: 100 },

@@ -4,16 +4,16 @@ import { signMagnitudeCodec } from '../../../src/codecs/sign-magnitude.ts';
 import { deltaNorm } from '../../../src/sum/delta.ts';
 import { swarmConfigOf, updateNormLimit } from '../../../trainer/learner/swarm-config-of.ts';
 import { vectorLayout } from '../../support/layouts.ts';
-import { testManifest } from '../../support/manifest.ts';
+import { pinnedManifest, testManifest } from '../../support/manifest.ts';
 
 const layout = vectorLayout(100);
 const unit = 2 ** -24;
 
 describe('the norm of an update', () => {
   test('is limited to twice the largest possible step if peers are untrusted', () => {
-    const base = testManifest({ peers: 4 });
+    const base = pinnedManifest({ peers: 4, exchange: { localSteps: 4, partitions: 4 } });
     const training = { ...base.training, learningRate: 0.1, momentum: 0.9, clipNorm: 1 };
-    const manifest = { ...base, training, exchange: { ...base.exchange, localSteps: 4, partitions: 4 } };
+    const manifest = { ...base, training };
     expect(updateNormLimit(manifest, layout)).toBeNull();
     const untrusted = { ...manifest, exchange: { ...manifest.exchange, untrusted: true } };
     // 0.1 / 4 / (1 - 0.9), twice.

@@ -3,7 +3,7 @@ import { EvaluationPlan } from '../../../peer/learner/evaluation-plan.ts';
 import type { EvaluationScope } from '../../../peer/learner/learner.ts';
 import type { ReplicaScores } from '../../../peer/learner/learner-runner.ts';
 import { Members } from '../../../peer/membership/members.ts';
-import { strategyOf } from '../../../peer/strategies/registry.ts';
+import { strategyNamed } from '../../../peer/strategies/registry.ts';
 import { isSynchronous } from '../../../peer/strategies/strategy.ts';
 import type { PeerState } from '../../../protocols/status/messages.ts';
 import { VirtualClock } from '../../../src/system/virtual-clock.ts';
@@ -12,7 +12,10 @@ import { testManifest } from '../../support/manifest.ts';
 import { statusOf } from '../../support/status.ts';
 
 function planFor(manifest: ReturnType<typeof testManifest>) {
-  return new EvaluationPlan(swarmConfigOf(manifest), isSynchronous(strategyOf(manifest.exchange), manifest.exchange));
+  return new EvaluationPlan(
+    swarmConfigOf(manifest),
+    isSynchronous(strategyNamed(manifest.exchange.strategy), swarmConfigOf(manifest).exchange),
+  );
 }
 
 const TARGET = 0.9;

@@ -33,7 +33,7 @@ function runSwarm(
   );
 }
 
-test.each(['partial', 'dense', 'none'])(
+test.each(['partial', 'dense', 'none'] as const)(
   '%s scales its steps by the number of peers if they are added up',
   async (strategy) => {
     const fingerprintOf = async (contribution: 'mean' | 'sum') =>

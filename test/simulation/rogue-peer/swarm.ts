@@ -50,7 +50,7 @@ function swarmWith(behavior: Behavior, manifest: Manifest): Promise<VirtualSwarm
  */
 export async function expectUnharmed(behavior: Behavior, { leastRounds = 0.75 * ROUNDS } = {}) {
   await expectLoopsUnharmed(behavior);
-  const leastSteps = leastRounds * manifest.exchange.localSteps;
+  const leastSteps = leastRounds * fourPeers.exchange.localSteps;
   const [[, pinned], [, planned]] = withBothExchanges(manifest) as [[string, Manifest], [string, Manifest]];
   await expectTrainersUnharmed(behavior, planned, leastSteps);
   return expectTrainersUnharmed(behavior, pinned, leastSteps);

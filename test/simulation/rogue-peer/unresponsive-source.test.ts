@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { resolveExchange } from '../../../peer/strategies/exchange-settings.ts';
 import type { Fault } from '../../../runner/simulator/faults.ts';
 import type { Manifest } from '../../../trainer/manifest.ts';
 import { drawSwarm } from '../../campaign/draw-swarm.ts';
@@ -18,7 +19,14 @@ async function besideMute(topology: 'direct' | 'gossip', faults: readonly Fault[
   const manifest: Manifest = {
     ...drawn,
     peers: LAST + 1,
-    exchange: { ...drawn.exchange, strategy: 'partial', topology, feeds: 2, localSteps: 1, staleness: 8 },
+    exchange: resolveExchange({
+      ...drawn.exchange,
+      strategy: 'partial',
+      topology,
+      feeds: 2,
+      localSteps: 1,
+      staleness: 8,
+    }),
     limits: { samples: (LAST + 1) * 100, seconds: 300 },
   };
   const outcome = await runAudited(components, {

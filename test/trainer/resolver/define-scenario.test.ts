@@ -34,6 +34,7 @@ describe('a scenario', () => {
         weightDecay: 0,
         beta2: 0.99,
         warmup: 0,
+        guard: true,
       },
       exchange: {
         strategy: 'adaptive',
@@ -64,23 +65,6 @@ describe('a scenario', () => {
         faults: [],
       },
     });
-  });
-
-  test('may write its exchange in a word', () => {
-    expect(resolveScenario({ ...least, exchange: 'auto' }).exchange).toMatchObject({
-      control: 'auto',
-      strategy: 'partial',
-    });
-    expect(() => resolveScenario({ ...least, exchange: 'all' })).toThrow(/exchange/);
-  });
-
-  test('may name its faults as it used to, but not both ways', () => {
-    const crash = [{ kind: 'crash', peer: 1, atMs: 5 }] as const;
-    const former = defineScenario({ ...least, simulation: { happenings: [...crash] } });
-    expect(resolveScenario(former).simulation.faults).toEqual(crash);
-    expect(() => defineScenario({ ...least, simulation: { happenings: [], faults: [] } })).toThrow(
-      /^simulation.happenings: is the former name of simulation.faults, which is given too; keep only simulation.faults/,
-    );
   });
 
   test('is returned as written, so that overrides come before defaults', () => {
@@ -182,17 +166,28 @@ describe('a scenario', () => {
   });
 });
 
-test.each<[object, string]>([
-  [{}, 'adaptive'],
-  [{ exchange: { budgetBytesPerSecond: 10_000 } }, 'adaptive'],
-  [{ peers: 17, exchange: { topology: 'direct' } }, 'adaptive'],
-  [{ exchange: { density: 0.1 } }, 'partial'],
-  [{ exchange: 'auto' }, 'partial'],
-  [{ exchange: { topology: 'gossip' } }, 'adaptive'],
-  [{ exchange: { untrusted: true } }, 'partial'],
-  [{ peers: 17 }, 'adaptive'],
-])('the default strategy of %j is %s', (fields, strategy) => {
-  expect(resolveScenario({ ...least, ...fields }).exchange.strategy).toBe(strategy);
+test.each([
+  {},
+  { exchange: { budgetBytesPerSecond: 10_000 } },
+  { peers: 17, exchange: { topology: 'direct' } },
+  { exchange: { topology: 'gossip' } },
+  { exchange: { untrusted: true } },
+  { peers: 17 },
+])('the strategy of %j is adaptive', (fields) => {
+  expect(resolveScenario({ ...least, ...fields }).exchange.strategy).toBe('adaptive');
+});
+
+test.each([
+  [
+    { density: 0.1 },
+    'exchange.density: is not a setting of the strategy adaptive, but of partial, trellis, dgc and sparseloco; remove it, or set exchange.strategy=partial',
+  ],
+  [{ strategy: 'partial', budgetBytesPerSecond: 1000 }, 'set exchange.strategy=adaptive'],
+  [{ strategy: 'all-reduce', topology: 'gossip' }, 'exchange.topology: is not a setting of the strategy all-reduce'],
+  [{ strategy: 'dense', untrusted: true }, 'exchange.untrusted: is not a setting of the strategy dense'],
+  [{ strategy: 'local-sgd', parameters: { outerMomentum: 0.5 } }, 'set exchange.strategy=diloco'],
+])('the exchange %j is refused for a setting of another strategy', (exchange, message) => {
+  expect(() => resolveScenario({ ...least, exchange })).toThrow(message);
 });
 
 test.each([

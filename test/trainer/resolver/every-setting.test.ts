@@ -30,7 +30,6 @@ const WITHOUT_EFFECT = {
 
 /** The same for single strategies. */
 const WITHOUT_EFFECT_ON: Record<string, Record<string, string>> = {
-  adaptive: { 'exchange.control': 'has the value auto already' },
   none: { 'simulation.links.corruption': 'concerns updates', 'simulation.coding': 'concerns updates' },
 };
 
@@ -73,7 +72,6 @@ const CHANGES: Record<string, readonly string[]> = {
   'training.weightDecay': ['0.1'],
   'training.beta2': ['0.9'],
   'training.warmup': ['0.5'],
-  'exchange.control': ['auto'],
   'exchange.budgetBytesPerSecond': ['2000'],
   'exchange.localSteps': ['3'],
   'exchange.partitions': ['3'],

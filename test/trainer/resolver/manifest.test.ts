@@ -53,8 +53,8 @@ describe('the manifest of a scenario', () => {
 
   test('is made where no peer has its data, and asks for what a look at them would tell', async () => {
     expect((await manifest({ data: { kind: 'mnist', shards: 'own' } })).data).toMatchObject({ path: null });
-    const pictures = manifest({ data: { kind: 'pictures', shards: 'own' } });
-    expect((await failureOf(pictures, 'CONFIG_INVALID')).failure).toMatchObject({ field: 'data.path' });
+    const images = manifest({ data: { kind: 'images', shards: 'own' } });
+    expect((await failureOf(images, 'CONFIG_INVALID')).failure).toMatchObject({ field: 'data.path' });
     const empty = manifest({ data: { kind: 'mnist', shards: 'own', path: folder } });
     expect((await failureOf(empty, 'DATA_MISSING')).failure).toMatchObject({ path: folder });
   });
@@ -67,10 +67,15 @@ describe('the manifest of a scenario', () => {
     expect((await manifest({ ...each, evaluation: { everySamples: 500 } })).evaluation.everySamples).toBe(4000);
   });
 
-  test('of dense exchange sends everything after every step; none keeps its steps', async () => {
-    const dense = (await manifest({ exchange: { strategy: 'dense', localSteps: 8 } })).exchange;
-    expect(dense).toMatchObject({ localSteps: 1, partitions: 1, density: 1, warmup: [], staleness: 1 });
-    expect((await manifest({ exchange: { strategy: 'none', localSteps: 8 } })).exchange.localSteps).toBe(8);
+  test('has only the settings of its strategy, with their defaults', async () => {
+    const common = { topology: 'auto', feeds: 6, latticeBits: 24 };
+    const exchanges = [{}, { strategy: 'dense' }, { strategy: 'none', localSteps: 8 }, { strategy: 'ako' }] as const;
+    expect(await Promise.all(exchanges.map(async (exchange) => (await manifest({ exchange })).exchange))).toEqual([
+      { ...common, strategy: 'adaptive', budgetBytesPerSecond: null, untrusted: false },
+      { ...common, strategy: 'dense', contribution: 'mean' },
+      { ...common, strategy: 'none', localSteps: 8 },
+      { ...common, strategy: 'ako', contribution: 'mean', staleness: 32 },
+    ]);
   });
 
   test('is the same for a model of any form and number in the process', async () => {

@@ -5,7 +5,7 @@ import { applyOverrides, parseOverride } from '../../../trainer/resolver/overrid
 const script: ScenarioDefinition = {
   name: 'script',
   model: 'mlp-100',
-  exchange: { density: 0.5 },
+  exchange: { strategy: 'partial' as const, density: 0.5 },
   target: { value: 0.9 },
   limits: { samples: 1000 },
 };
@@ -49,7 +49,6 @@ describe('--set', () => {
   });
 
   test('a word for a section is what scripts may write, too', () => {
-    expect(parseOverride('exchange=auto')).toEqual({ path: ['exchange', 'control'], value: 'auto' });
     expect(parseOverride('task=regression')).toEqual({ path: ['task', 'name'], value: 'regression' });
   });
 
@@ -71,19 +70,13 @@ describe('--set', () => {
   test('goes over the script, later over earlier, and leaves all else alone', () => {
     const overrides = ['seed=3', 'exchange.localSteps=2', 'data.kind=mnist', 'seed=4'].map(parseOverride);
     const changed = applyOverrides(script, overrides);
-    expect(changed).toMatchObject({ seed: 4, exchange: { density: 0.5, localSteps: 2 }, data: { kind: 'mnist' } });
-    expect(script.exchange).toEqual({ density: 0.5 });
+    expect(changed).toMatchObject({
+      seed: 4,
+      exchange: { density: 0.5, localSteps: 2 },
+      data: { kind: 'mnist' },
+    });
+    expect(script.exchange).toEqual({ strategy: 'partial', density: 0.5 });
     expect(resolveScenario(changed).target).toEqual({ metric: null, value: 0.9, replicaBytes: null });
-  });
-
-  test('takes the former name of a field, but not both', () => {
-    const faults = [{ kind: 'crash', peer: 1, atMs: 5 } as const];
-    const [former, current] = ['simulation.happenings=[]', 'simulation.faults=[]'].map(parseOverride);
-    for (const simulation of [{ faults }, { happenings: faults }]) {
-      expect(applyOverrides({ ...script, simulation }, [former!]).simulation).toEqual({ faults: [] });
-      expect(applyOverrides({ ...script, simulation }, [current!]).simulation).toEqual({ faults: [] });
-    }
-    expect(() => applyOverrides(script, [former!, current!])).toThrow(/simulation.happenings.*simulation.faults/);
   });
 
   test('is held to the same ranges as the script', () => {

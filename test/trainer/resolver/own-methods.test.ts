@@ -7,6 +7,7 @@ import { loadStrategy } from '../../../peer/strategies/registry.ts';
 import type { PinnedStrategy } from '../../../peer/strategies/strategy.ts';
 import { topK } from '../../../src/codecs/top-k.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
+import { withoutSource } from '../../../src/methods/method-code.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { budgetOf } from '../../../trainer/compression/model/budget.ts';
 import { CompressedModel } from '../../../trainer/compression/model/compressed-model.ts';
@@ -15,7 +16,7 @@ import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { defineStrategy } from '../../../trainer/resolver/define-methods.ts';
 import { resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
 import { manifestOf } from '../../../trainer/resolver/manifest.ts';
-import { manifestJson, parseManifest } from '../../../trainer/run/manifest-file.ts';
+import { parseManifest } from '../../../trainer/run/manifest-file.ts';
 import { prepareScenario } from '../../../trainer/run/prepared-run.ts';
 import { readRunFile } from '../../../trainer/run/run-files.ts';
 import { perceptron } from '../../simulation/small-swarm.ts';
@@ -109,7 +110,7 @@ test("a manifest holds the code's checksum, and never takes or gives the code", 
   const manifest = await manifestWith({ exchange: { strategy: wrongStrategy }, compression: { pruner: wrongPruner } });
   const served = await buffer(readRunFile(manifest, 'manifest', () => {}));
   for (const text of [
-    JSON.stringify(manifestJson(manifest)),
+    JSON.stringify(withoutSource(manifest)),
     `${served}`,
     JSON.stringify(swarmConfigOf(manifest).manifest),
   ]) {

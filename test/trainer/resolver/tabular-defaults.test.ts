@@ -68,7 +68,10 @@ describe('the defaults for tables', () => {
   });
 
   test('yield to the fields that a scenario sets', async () => {
-    const more = { training: { batchSize: 8, weightDecay: 0 }, exchange: { density: 0.1 } };
+    const more = {
+      training: { batchSize: 8, weightDecay: 0 },
+      exchange: { strategy: 'partial' as const, density: 0.1 },
+    };
     expect(await resolved('numbers.csv', more)).toMatchObject(more);
   });
 

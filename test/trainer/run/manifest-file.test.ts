@@ -3,10 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { strategies } from '../../../peer/strategies/registry.ts';
-import type { ScenarioDefinition } from '../../../trainer/resolver/define-scenario.ts';
 import { resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
 import { manifestOf } from '../../../trainer/resolver/manifest.ts';
-import { manifestJson, readManifest } from '../../../trainer/run/manifest-file.ts';
+import { readManifest } from '../../../trainer/run/manifest-file.ts';
 import { manifest } from '../../runner/results/logs/swarm-logs.ts';
 
 let folder: string;
@@ -44,21 +43,8 @@ test('a manifest in a code page is refused, rather than misread', async () => {
   await expect(saved(Buffer.from(text, 'latin1'))).rejects.toThrow(/manifest\.json is not UTF-8 or UTF-16 text/);
 });
 
-test.each([...strategies.keys()])(
-  'the file of a run with %s has only the settings in effect, and the same digest',
-  async (strategy) => {
-    for (const given of [{}, { localSteps: 7, partitions: 3, feeds: 3, parameters: { outerMomentum: 0.5 } }]) {
-      const scenario = resolveScenario({
-        name: 'brief',
-        limits: { samples: 1000 },
-        exchange: { ...given, strategy },
-      } as ScenarioDefinition);
-      const planned = await manifestOf(scenario, folder);
-      const json = manifestJson(planned);
-      expect(await saved(JSON.stringify(json))).toEqual(planned);
-      expect(json).toMatchObject({ training: { learningRate: 0.1, batchSize: 32, optimizer: 'sgd', weightDecay: 0 } });
-      if (strategy === 'adaptive' && !('localSteps' in given))
-        expect(Object.keys(json.exchange)).toEqual(['strategy', 'budgetBytesPerSecond', 'topology', 'latticeBits']);
-    }
-  },
-);
+test.each([...strategies.keys()])('the manifest of a run with %s equals its file', async (strategy) => {
+  const scenario = resolveScenario({ name: 'plain', limits: { samples: 1000 }, exchange: { strategy } });
+  const planned = await manifestOf(scenario, folder);
+  expect(await saved(JSON.stringify(planned))).toStrictEqual(JSON.parse(JSON.stringify(planned)));
+});

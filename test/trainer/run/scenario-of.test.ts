@@ -9,7 +9,12 @@ test.each([
 });
 
 test("a scenario's own field may lose its effect", async () => {
-  const definition = { name: 'test', model: 'mlp-64', exchange: { density: 0.5 }, limits: { samples: 100 } };
+  const definition = {
+    name: 'test',
+    model: 'mlp-64',
+    exchange: { strategy: 'partial' as const, density: 0.5 },
+    limits: { samples: 100 },
+  };
   const { exchange } = await scenarioOf(definition, { set: ['exchange.strategy=local-sgd'] });
   expect(exchange.strategy).toBe('local-sgd');
 });

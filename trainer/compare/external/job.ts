@@ -119,7 +119,7 @@ function layersOf({ model, task, data, training, target }: Manifest): readonly L
   if (data.augment || data.shards === 'own') {
     throw unsupported('data', "does not support augmentation or shards: 'own'");
   }
-  if (training.optimizer !== undefined || training.l1 > 0 || training.weightDecay) {
+  if (training.optimizer !== 'sgd' || training.l1 > 0 || training.weightDecay) {
     throw unsupported('training', 'supports only SGD without L1 or weight decay');
   }
   return config.layers;

@@ -17,12 +17,12 @@ const RATE = 0.1;
 /** Creates a small peer that applies `gradient` in every round and returns each published update as numbers. */
 function peerOf(strategy: string, gradient: readonly number[], partitions = 1) {
   const layout = layoutOf([{ name: 'kernel', shape: [gradient.length] }]);
-  const { defaults, fixed } = strategyNamed(strategy);
-  const manifest = pinnedManifest({ exchange: { partitions, ...defaults, ...fixed, strategy } });
+  const { defaults } = strategyNamed(strategy);
+  const manifest = pinnedManifest({ exchange: { partitions, ...defaults, strategy } });
   const accumulator = new Accumulator(new Int32Array(layout.size), { unit: UNIT, origin: 'a/1', hashSeed: 3 });
-  const selector = new ResidualSelector(accumulator, seededRandom(1), manifest.exchange);
+  const selector = new ResidualSelector(accumulator, seededRandom(1), swarmConfigOf(manifest).exchange);
   const config = { ...swarmConfigOf(manifest), layout };
-  const { encode, settings, lookahead = manifest.exchange.lookahead } = pinnedStrategyOf(manifest);
+  const { encode, settings, lookahead = config.exchange.lookahead } = pinnedStrategyOf(manifest);
   const optimizer = optimizerOf(manifest.training).create(layout, manifest.training);
   const rule = new PlainRule(lookahead, accumulator);
   const setting = settings(config)(manifest.limits.samples);
