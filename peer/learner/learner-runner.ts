@@ -185,9 +185,7 @@ export class LearnerRunner {
     if (!isDeepStrictEqual(missingShards, this.#missingShards)) learner.coverShards?.(missingShards);
     this.#missingShards = missingShards;
     if (masked !== undefined) learner.maskMomentum?.(masked);
-    await learner.deviceResidual?.syncToDevice();
     const loss = await learner.train({ ...round, ...learningRateScalesOf(learner.stepScaling ?? 'linear', scale) });
-    await learner.deviceResidual?.syncToHost();
     this.#drawn += round.steps * this.#batchSize;
     const { stepSize, upload } = await this.#read(synced, into);
     return { loss, stepSize: stepSize / Math.sqrt(round.steps), upload, tookMs: this.#clock.nowMs() - startMs };

@@ -1,7 +1,6 @@
 import type { Scores } from '../../src/config/metrics.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Delta } from '../../src/sum/delta.ts';
-import type { Random } from '../../src/support/random.ts';
 import type { Warning } from '../../src/support/warnings.ts';
 import type { LearnerInfo } from '../accumulator/accumulator-client.ts';
 import type { LossProbe } from '../accumulator/guards/loss-probe.ts';
@@ -81,8 +80,6 @@ export interface Learner {
   readonly lossProbe?: LossProbe;
   /** Set this if the learner keeps its weights on a device under the default exchange, instead of in `LocalWeights`. */
   readonly weightStore?: WeightStore | undefined;
-  /** @deprecated Use `weightStore`. */
-  readonly deviceResidual?: DeviceResidual | undefined;
 }
 
 /** Creates the learner of one peer. `shard` is the index of the data shard that the peer trains on. */
@@ -146,17 +143,4 @@ export interface LearnerScores extends Scores {
   readonly isCompressed?: boolean | undefined;
   /** Problems that have come to light during training. The peer reports those of a `final` evaluation. */
   readonly warnings?: readonly Warning[];
-}
-
-/** Weights that are kept in GPU memory during `Learner.train`. */
-export interface DeviceResidual {
-  /** Copies the weights and the optimizer state from host memory to the device, before `train`. */
-  syncToDevice(): Promise<void>;
-  /** Copies them back, after `train`. */
-  syncToHost(): Promise<void>;
-  /** @deprecated Never called, because entries are selected in host memory. */
-  // biome-ignore lint/suspicious/noExplicitAny: Implementations may use any method of it.
-  entries(fallback: any, random: Random): unknown;
-  /** @deprecated Never called. */
-  assertSynced(): void;
 }
