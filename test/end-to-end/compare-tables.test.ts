@@ -85,7 +85,7 @@ test('a scenario in epochs is searched in epochs, and each kind of replica is ti
   }
   expect(rows[1].fileBytes).toBeLessThan(rows[0].fileBytes / 2);
   expect(rows[2].seconds.mean).toBeLessThan(rows[3].seconds.mean);
-  expect(systems.map(({ trainingSeconds }: (typeof systems)[0]) => trainingSeconds)).toEqual([
+  expect(systems.map(({ timeToTargetSeconds }: (typeof systems)[0]) => timeToTargetSeconds)).toEqual([
     rows[0].seconds,
     rows[2].seconds,
   ]);

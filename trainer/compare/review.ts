@@ -48,12 +48,8 @@ export interface SystemResult {
   readonly runs: number;
   /** The number of runs that missed the target. */
   readonly missed: number;
-  /** @deprecated Never set, because every run is measured. */
-  readonly followed?: number;
   /** The time of the shortest complete run that meets the target, by which systems are compared. */
   readonly timeToTargetSeconds: Estimate | null;
-  /** @deprecated Equal to `timeToTargetSeconds`. */
-  readonly trainingSeconds: Estimate | null;
   /** The mean `startupSeconds` of the runs. Only its part that is spent on joining counts toward the time to target. */
   readonly loadingSeconds: Mean | null;
   readonly bytesToTarget: Mean | null;
@@ -103,7 +99,6 @@ function resultOf(
     ...(tuned.has(name) && { tunedRate: learningRate }),
     runs: results.length,
     missed: results.filter((result) => result.seconds === null).length,
-    trainingSeconds: seconds,
     timeToTargetSeconds: seconds,
     loadingSeconds: mean(trimmedMean(results.flatMap(({ run }) => run.loadingSeconds ?? []))),
     bytesToTarget: mean(costOf(results, ({ bytes }) => bytes)),
