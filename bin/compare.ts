@@ -37,7 +37,7 @@ export const compareCommand = takesOverrides(
       process.exitCode = await compareScript(besideScenario(script, named[0]!), flags);
       return;
     }
-    refuseOptions(command, ['target', 'step', 'latency', 'baseline', 'timeout'], 'a script');
+    refuseOptions(command, ['target', 'latency', 'baseline', 'timeout'], 'a script');
     process.exitCode = await compareScenarios(named, flags, flags.json ?? false);
   });
 

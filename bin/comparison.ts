@@ -12,7 +12,7 @@ import type { ProgressOutput } from '../runner/local/progress-output.ts';
 import { configError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
 import { exitStatus } from './exit-status.ts';
-import { parseLengths, parseList, parseMinutes, parsePeers, parseSeed, parseSeeds, parseStepTime } from './flags.ts';
+import { parseLengths, parseList, parseMinutes, parsePeers, parseSeed, parseSeeds } from './flags.ts';
 import { columns, printNotice } from './output.ts';
 import { targetOption } from './report.ts';
 import { withScriptComponents } from './script/execute.ts';
@@ -29,7 +29,6 @@ export function takesComparison(command: Command): Command {
       .option('--peers <n>', 'numbers of peers to test, such as 2,4,8', collectPeers)
       .option('--links <rates>', 'link speeds to test, such as 10mbit,100mbit', collectList)
       .option('--steps <times>', 'simulated durations of a gradient step, such as 5ms,50ms', collectList)
-      .addOption(new Option('--step <time>').argParser(parseStepTime).conflicts('steps').hideHelp())
       .option(
         '--lengths <list>',
         "lengths to run instead of searching; they replace {length} in a script's command, or a scenario's limit",

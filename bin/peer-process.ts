@@ -1,4 +1,4 @@
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import type { PeerEvent } from '../peer/events/events.ts';
 import { FIRST_PORT } from '../runner/local/launcher-environment.ts';
 import { type HttpAddress, parseHttpAddress } from '../runner/results/http-server.ts';
@@ -22,8 +22,6 @@ import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
 export interface PeerFlags extends Omit<PeerSettings, 'shards'> {
   shard?: number[];
-  /** The former name of `--models`. */
-  replicas?: string;
   metrics?: HttpAddress;
   json?: boolean;
 }
@@ -85,7 +83,6 @@ export function takesPeerFlags(command: Command): Command {
       '--models <folder>',
       'folder in which to save the trained model as <shard>.mur (default: replicas in the --state folder, or in a new folder in runs)',
     )
-    .addOption(new Option('--replicas <folder>').hideHelp().conflicts('models'))
     .option(
       '--metrics <[host:]port>',
       'serve Prometheus metrics at /metrics, and events for murmur watch; without a host, only to this machine',
@@ -95,7 +92,7 @@ export function takesPeerFlags(command: Command): Command {
 }
 
 export function settingsOf(flags: PeerFlags): PeerSettings {
-  return { ...flags, shards: flags.shard, models: flags.models ?? flags.replicas };
+  return { ...flags, shards: flags.shard };
 }
 
 /** Runs the peers that `prepare` returns, and exits with their status. */
@@ -118,11 +115,7 @@ export async function runPeerProcess(
 
 async function train(peers: PreparedPeers, flags: PeerFlags, signal: AbortSignal): Promise<number> {
   const { manifest } = peers;
-  const { models, events } = await peerFiles(manifest, {
-    ...flags,
-    state: peers.state,
-    models: settingsOf(flags).models,
-  });
+  const { models, events } = await peerFiles(manifest, { ...flags, state: peers.state });
   const sinks = await peerSinks(manifest, flags, events);
   const components = { emit: (event: PeerEvent) => sinks.event(event), signal, progress: process.stderr };
   const { converged, reports } = await peers.run(components, models).finally(() => sinks.end());

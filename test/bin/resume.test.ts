@@ -17,7 +17,7 @@ function plan(scenario: string, ...settings: string[]) {
 }
 
 async function train(state: string, manifest = 'manifest.json') {
-  const files = ['--run', manifest, '--state', state, '--replicas', `${state}-models`];
+  const files = ['--run', manifest, '--state', state, '--models', `${state}-models`];
   const peer = workplace.start('peer', ...files, '--listen', '/ip4/127.0.0.1/tcp/0', '--threads', '1', '--json');
   return { ...(await peer.ended), peer };
 }

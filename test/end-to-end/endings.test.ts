@@ -17,7 +17,7 @@ beforeAll(async () => {
 
 const peer = (replicas: string) => [
   ...['peer', '--json', '--run', 'endless.json', '--shard', '0', '--listen', '/ip4/127.0.0.1/tcp/0'],
-  ...['--replicas', replicas],
+  ...['--models', replicas],
 ];
 
 /** Starts a peer, calls `end` once the peer is training, and returns how it exited. */

@@ -79,7 +79,7 @@ export function launchedTrainer(
     },
     invocationOf: ({ shard, localRank, host, state }) => ({
       command: [
-        ...['peer', '--json', '--run', 'manifest.json', '--key', FILES.key, '--replicas', FILES.models],
+        ...['peer', '--json', '--run', 'manifest.json', '--key', FILES.key, '--models', FILES.models],
         ...['--shard', `${shard}`, '--state', state],
         ...(backend === undefined ? [] : ['--backend', backend]),
         ...(data === undefined ? [] : ['--data', pathFromHome(host.home, data)]),

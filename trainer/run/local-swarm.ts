@@ -230,7 +230,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     const [joined = addressOf(0, this.#firstPort)] = restarts > 0 ? this.#addresses.values() : [];
     const threads = Math.max(1, Math.floor(availableParallelism() / this.processes.length));
     return [
-      ...['peer', '--json', '--run', manifestFile, '--replicas', models],
+      ...['peer', '--json', '--run', manifestFile, '--models', models],
       ...(state === null ? [] : ['--state', shards.length === 1 ? join(state, `${first}`) : state]),
       ...(ownFolders === null || manifest.data.paths !== undefined ? [] : ['--data', ownFolders[first]!]),
       ...shards.flatMap((shard) => ['--shard', `${shard}`]),

@@ -96,7 +96,7 @@ export async function prepareModelFolder(folder: string): Promise<void> {
     await access(folder, constants.W_OK);
   } catch (error) {
     const problem = `cannot write to ${folder} (${(error as NodeJS.ErrnoException).code})`;
-    throw configError('--replicas', problem, 'choose a writable folder');
+    throw configError('--models', problem, 'choose a writable folder');
   }
 }
 
