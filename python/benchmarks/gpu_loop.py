@@ -3,7 +3,7 @@
     murmur exec --peers 2 -- python python/benchmarks/gpu_loop.py 124e6 --step-seconds 0.15 --mbits 100
 
 A step queues its compute, changes an eighth of the tensors, and reads a loss. Each peer times its loop before it joins,
-and again once the plan has settled. With `--device cpu`, the loop sleeps instead, which also runs on earlier releases.
+and again once the plan has settled.
 """
 
 import argparse
@@ -15,6 +15,7 @@ import statistics
 import time
 
 import psutil
+import simulated_gpu
 import torch
 from scale import peak_bytes
 from torch import nn
@@ -47,9 +48,8 @@ class Loop(torch.optim.Optimizer):
         """Returns the mean seconds per step."""
         began = time.perf_counter()
         for _ in range(steps):
-            if not self.noise.is_cpu:
-                torch.sim.compute(self.seconds, self.noise.device)
-            time.sleep(self.seconds * (1 if self.noise.is_cpu else LAUNCH_SHARE))
+            torch.sim.compute(self.seconds, self.noise.device)
+            time.sleep(self.seconds * LAUNCH_SHARE)
             self.step()
             self.noise[0].item()
         return (time.perf_counter() - began) / steps
@@ -80,11 +80,6 @@ def recorded_requests(sidecar_class: type) -> list[dict]:
     sidecar_class.send = send
 
 
-def sidecar_of(swarm: murmuration.Swarm) -> object:
-    """Earlier releases hold the peer directly."""
-    return (swarm._syncs.peer if hasattr(swarm, "_syncs") else swarm._peer).sidecar
-
-
 def cpu_times(process: psutil.Process) -> tuple[float, float]:
     """Returns the CPU seconds of a process, and those of its main thread."""
     first = next(each for each in process.threads() if each.id == process.pid)
@@ -93,16 +88,11 @@ def cpu_times(process: psutil.Process) -> tuple[float, float]:
 
 def main(options: argparse.Namespace) -> None:
     torch.set_num_threads(1)
-    if options.device == "sim":
-        import simulated_gpu
-
-        simulated_gpu.install(not options.no_streams).speeds = None if options.uncharged else simulated_gpu.Speeds()
+    simulated_gpu.install(not options.no_streams).speeds = None if options.uncharged else simulated_gpu.Speeds()
     copies_per_second = copy_rate()
     torch.manual_seed(0)
     first = (0.02 * torch.randn(SHAPE)).to(getattr(torch, options.dtype))
-    model = nn.ParameterList(
-        first.to(options.device, copy=True) for _ in range(int(options.parameters / first.numel()))
-    )
+    model = nn.ParameterList(first.to("sim") for _ in range(int(options.parameters / first.numel())))
     loop = Loop(model, options.step_seconds)
     loop.run(2)
     alone = loop.run(16)
@@ -110,7 +100,7 @@ def main(options: argparse.Namespace) -> None:
     swarm = murmuration.join(model, loop, budget=options.mbits * 1e6 / 8)
     (process,) = psutil.Process().children()
     loop.run(WARM_UP_STEPS)
-    with recorded_requests(type(sidecar_of(swarm))) as requests:
+    with recorded_requests(type(swarm._syncs.peer.sidecar)) as requests:
         before = cpu_times(process)
         in_swarm = loop.run(options.steps)
         cpu_seconds, main_seconds = (now - then for now, then in zip(cpu_times(process), before))
@@ -139,7 +129,6 @@ if __name__ == "__main__":
     parser.add_argument("--step-seconds", type=float, required=True)
     parser.add_argument("--mbits", type=float, required=True, help="each peer's budget")
     parser.add_argument("--dtype", choices=["float32", "bfloat16"], default="float32")
-    parser.add_argument("--device", choices=["sim", "cpu"], default="sim")
     parser.add_argument("--uncharged", action="store_true", help="let the device's work take as long as it does here")
     parser.add_argument("--no-streams", action="store_true", help="take away the device's side streams")
     parser.add_argument("--steps", type=int, default=80)

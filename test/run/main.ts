@@ -1,13 +1,13 @@
 /** `npm test`: builds once, and then runs the linters and the tests side by side. CONTRIBUTING.md describes the suites. */
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { Argument, Option, program } from 'commander';
+import { Argument, program } from 'commander';
 import { backendInstallation, NO_BACKEND_ENV, TENSORFLOW_ENV, WEBGPU_ENV } from './backends.ts';
 import { buildIfNeeded } from './build.ts';
 import { type Lane, npmScript, succeeds } from './commands.ts';
 import { Journal, namesIn } from './journal.ts';
 import { needsPython, PYTHON, PYTHON_LINTERS, pytest, pythonInstallation, RELEASE } from './python.ts';
-import { filterOf, GROUPS, SUITES, type Suite, suitesNamed } from './suites.ts';
+import { filterOf, SUITES, type Suite } from './suites.ts';
 import { cpuTimesOf, summaryOf } from './summary.ts';
 
 interface Flags {
@@ -15,7 +15,6 @@ interface Flags {
   readonly allowSkips: boolean;
   readonly skipPython: boolean;
   readonly shard?: string;
-  readonly longShard?: string;
   readonly leaveOut?: string;
 }
 
@@ -23,18 +22,19 @@ const PRINTED_CPU_TIMES = 20;
 
 const flags = program
   .name('npm test --')
-  .addArgument(new Argument('[suites...]').choices([...SUITES, ...Object.keys(GROUPS)]).default(['node']))
+  .addArgument(new Argument('[suites...]').choices([...SUITES, 'all']).default(['node']))
   .option('--resume', 'skip what has passed in an interrupted or failed run of the same suites', false)
   .option('--allow-skips', 'skip the tests that this machine cannot run, instead of failing', false)
   .option('--skip-python', 'leave out the suites that need Python', false)
   .option('--shard <index/count>', 'run only this part of the slow suite')
   .option('--leave-out <list>', 'skip the files in a list such as .ci/left-out')
-  .addOption(new Option('--long-shard <index/count>').hideHelp())
   .parse()
   .opts<Flags>();
-const suites = suitesNamed(program.processedArgs[0]).filter((suite) => !(flags.skipPython && needsPython(suite)));
+const names: string[] = program.processedArgs[0];
+const named = SUITES.filter((suite) => names.includes(suite) || names.includes('all'));
+const suites = named.filter((suite) => !(flags.skipPython && needsPython(suite)));
 if (suites.length === 0) program.error('--skip-python leaves none of these suites to run');
-const shard = flags.shard ?? flags.longShard;
+const { shard } = flags;
 
 const journal = new Journal(resolve('.cache/test-runs', `${suites.join('-')}.jsonl`));
 if (flags.resume) journal.keepPassed();

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { cpuSecondsOfProcessTree } from './cpu-time.ts';
 import { namesIn } from './journal.ts';
-import { filterOf, SUITES, suiteOf, suitesIn, suitesNamed, TAGS, testFiles } from './suites.ts';
+import { filterOf, SUITES, suiteOf, suitesIn, TAGS, testFiles } from './suites.ts';
 import { cpuTimesOf, summaryOf } from './summary.ts';
 
 function isSelected(filter: string, tags: readonly string[]): boolean {
@@ -17,10 +17,6 @@ test('any combination of tags is selected by exactly one suite', () => {
     const tags = TAGS.filter((_, index) => bits & (1 << index));
     expect(SUITES.filter((suite) => isSelected(filterOf([suite], 'node'), tags))).toEqual([suiteOf(tags)]);
   }
-});
-
-test('the former suites together still select everything', () => {
-  expect(suitesNamed(['core', 'integration', 'long', 'webgpu'])).toEqual(SUITES);
 });
 
 test('the GitHub workflow has a job for every suite', () => {

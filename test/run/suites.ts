@@ -18,16 +18,6 @@ export const SUITES = Object.keys(NEEDS) as Suite[];
 /** A test without a tag is in `node`. */
 export const TAGS = SUITES.slice(1);
 
-const BEYOND_CORE: readonly Suite[] = ['slow', 'datasets', 'native', 'python', 'frameworks', 'registries', 'root'];
-
-/** Names for several suites. Those other than `all` are former suites, which stay accepted. */
-export const GROUPS: Readonly<Record<string, readonly Suite[]>> = {
-  all: SUITES,
-  core: ['node', 'python'],
-  integration: BEYOND_CORE,
-  long: BEYOND_CORE.filter((suite) => suite !== 'frameworks'),
-};
-
 /** The suites that `npm test` has passed on to vitest. Null if vitest was started directly, and runs all. */
 export const SELECTED = (process.env['TEST_SUITES']?.split(',') ?? null) as Suite[] | null;
 
@@ -38,10 +28,6 @@ const TAGGING_HELPERS: Partial<Record<Suite, string>> = {
   webgpu: 'support/backends.ts',
   root: 'describeOnHosts',
 };
-
-export function suitesNamed(names: readonly string[]): Suite[] {
-  return SUITES.filter((suite) => names.some((name) => name === suite || GROUPS[name]?.includes(suite)));
-}
 
 export function suiteOf(tags: readonly string[]): Suite {
   return TAGS.findLast((tag) => tags.includes(tag)) ?? 'node';
