@@ -19,7 +19,7 @@ export interface Invitation {
   readonly peers: number | null;
   readonly join: readonly string[];
   readonly relays: readonly string[];
-  /** When it stops being accepted, in seconds since 1970. By default, it never expires. */
+  /** When it stops being accepted, in seconds since 1970. The default is the latest possible time, in 2106. */
   readonly expiresAt?: number | undefined;
 }
 
@@ -55,15 +55,17 @@ type Fields = [
   expiresAt?: number,
 ];
 
-/**
- * Returns `murmur<version>-`, followed by the base64url of a msgpack tuple and of the start of its SHA-256. Only an
- * invitation that expires needs version 2, so older releases accept all others.
- */
-export function formatInvitation({ key, digest, peers, join, relays, expiresAt }: Invitation): string {
-  const optional = expiresAt === undefined ? [] : [expiresAt];
-  const body = packTuple([key, digest && Buffer.from(digest, 'hex'), peers, join, relays, ...optional]);
-  const version = expiresAt === undefined ? 1 : 2;
-  return `murmur${version}-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`;
+/** Returns `murmur2-`, followed by the base64url of a msgpack tuple and of the start of its SHA-256. */
+export function formatInvitation({
+  key,
+  digest,
+  peers,
+  join,
+  relays,
+  expiresAt = MAX_EXPIRY_SECONDS,
+}: Invitation): string {
+  const body = packTuple([key, digest && Buffer.from(digest, 'hex'), peers, join, relays, expiresAt]);
+  return `murmur2-${Buffer.concat([body, checksumOf(body)]).toString('base64url')}`;
 }
 
 /**

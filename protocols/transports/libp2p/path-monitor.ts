@@ -40,7 +40,8 @@ export class PathMonitor {
 
   /** Call before the node starts. */
   async start(): Promise<void> {
-    // Peers of older releases send no heartbeats, so a connection is watched only once its heartbeat stream opens.
+    // A peer that dials a forwarded port on loopback sends no heartbeats, although this side may see a remote address.
+    // A connection is therefore watched only once its heartbeat stream opens.
     await this.#node.handle(HEARTBEAT_PROTOCOL, (stream, connection) => {
       // Without a listener, the heartbeats would be buffered.
       stream.addEventListener('message', () => {});

@@ -31,10 +31,6 @@ test('an invitation of version 2 is read until it expires', async () => {
   );
 });
 
-test('an invitation that does not expire keeps version 1, which older releases read', () => {
-  expect(text).toMatch(/^murmur1-/);
-});
-
 test.each([
   ['as printed', `${text}\n`],
   ['in quotes', `"${text}"`],
@@ -44,14 +40,17 @@ test.each([
   ['as an environment file', `MURMUR_INVITE=${text}\n`],
 ])('an invitation is read from a file %s', async (_name, content) => {
   await writeFile(join(folder, 'invitation'), content);
-  expect(await readInvitation(join(folder, 'invitation'), 'invitation')).toEqual(invitation);
+  expect(await readInvitation(join(folder, 'invitation'), 'invitation')).toEqual({
+    ...invitation,
+    expiresAt: 2 ** 32 - 1,
+  });
 });
 
 test.each([
   [text.slice(0, -5), 'incomplete or mistyped'],
   [`${text.slice(0, 30)}A${text.slice(30)}`, 'incomplete or mistyped'],
   [text.slice(3), 'neither an invitation nor a readable file'],
-  [text.replace('murmur1', 'murmur3'), 'newer version'],
+  [text.replace('murmur2', 'murmur3'), 'newer version'],
 ])('a damaged invitation is refused without being quoted: %#', async (damaged, problem) => {
   const { message } = await readInvitation(damaged, 'invitation').catch((error) => error);
   expect(message).toContain(problem);
