@@ -1,5 +1,4 @@
 import { Command } from 'commander';
-import { storedDataKind } from '../src/config/former-names.ts';
 import { formatCount, formatList, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
 import { dataCacheFolder } from '../src/system/cache-folder.ts';
@@ -32,11 +31,7 @@ export const dataCommand = new Command('data')
     });
     if (flags.check) readAll(dataset);
     const overview = overviewOf(dataset);
-    process.stdout.write(
-      flags.json
-        ? `${JSON.stringify({ ...overview, kind: storedDataKind(overview.kind) })}\n`
-        : `${linesOf(path, overview).join('\n')}\n`,
-    );
+    process.stdout.write(flags.json ? `${JSON.stringify(overview)}\n` : `${linesOf(path, overview).join('\n')}\n`);
   });
 
 function readAll(dataset: Dataset): void {

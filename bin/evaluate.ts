@@ -21,7 +21,7 @@ export const evaluateCommand = takesTestSet(new Command('evaluate'))
 
 function linesOf(evaluation: TaskEvaluation, usage: Usage | undefined): string[] {
   const { task, accuracy, samples, data, backend } = evaluation;
-  const testSet = `${formatQuantity(samples, 'sample')} of ${data === 'pictures' ? 'images' : data} (${backend})`;
+  const testSet = `${formatQuantity(samples, 'sample')} of ${data} (${backend})`;
   if (task === 'classification' && accuracy !== undefined) return [`accuracy ${formatPercent(accuracy)} on ${testSet}`];
   const line = `${metricsText(evaluation)} on ${testSet}`;
   if (task !== 'regression') return [line];

@@ -7,11 +7,11 @@
 import type { TensorCoder } from '../../src/compression/tensor-coders/tensor-coder.ts';
 import { tensorCoders } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { entropyBytes, pictureKernel } from '../../test/support/coded-tensors.ts';
+import { entropyBytes, imageWeights } from '../../test/support/coded-tensors.ts';
 import { interleaved, lowerQuartile, type Row } from './report.ts';
 
 const ROUNDS = 20;
-const { codes, context } = pictureKernel(seededRandom('tensor-coders'), 28, 300, 8, 0.03);
+const { codes, context } = imageWeights(seededRandom('tensor-coders'), 28, 300, 8, 0.03);
 const kernel = new Float32Array(codes);
 const copy = new Float32Array(kernel.length);
 

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Overview } from '../../bin/data/overview.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { writeDigits } from '../support/digits-folder.ts';
-import { writePictures } from '../support/picture-folder.ts';
+import { writeImages } from '../support/image-folder.ts';
 import { murmur } from './murmur.ts';
 
 let folder: string;
@@ -14,7 +14,7 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-data-'));
   const digits = digitsDataset({ seed: 1, train: 40, test: 20 });
   await writeDigits(join(folder, 'idx'), digits);
-  await writePictures(join(folder, 'png'), digits);
+  await writeImages(join(folder, 'png'), digits);
   await writeFile(join(folder, 'png/train/README.txt'), 'Handwriting.');
   await writeFile(join(folder, 'hamlet.txt'), 'To be, or not to be.\n'.repeat(400));
 });
@@ -42,8 +42,8 @@ test('prints the kind, shapes, classes, a text preview of the first samples, and
 });
 
 test('names a broken image', async () => {
-  await writePictures(join(folder, 'more'), digitsDataset({ seed: 1, train: 80, test: 20 }));
-  await writeFile(join(folder, 'more/train/0/broken.png'), 'no picture');
+  await writeImages(join(folder, 'more'), digitsDataset({ seed: 1, train: 80, test: 20 }));
+  await writeFile(join(folder, 'more/train/0/broken.png'), 'not an image');
   expect((await overviewOf('more')).notes).toEqual([
     expect.stringMatching(/^skipped 1 of 101 images that cannot be decoded \(.*broken.png is not a PNG, JPEG/),
   ]);
@@ -52,7 +52,7 @@ test('names a broken image', async () => {
 test('the same samples have the same digest in any file format', async () => {
   const idx = await overviewOf('idx');
   const png = await overviewOf('png');
-  expect([idx.kind, png.kind]).toEqual(['mnist', 'pictures']);
+  expect([idx.kind, png.kind]).toEqual(['mnist', 'images']);
   const { kind: _, notes: __, ...same } = png;
   expect(idx).toMatchObject(same);
 });

@@ -54,7 +54,7 @@ test('npm install --global git+URL installs a command and a library that work', 
     await cp(join(CHECKOUT, 'test/trainer/data/images/ycck.jpg'), join(folder, 'images', name, '1.jpg'));
   }
   const { stdout } = await run(join(prefix, 'bin/murmur'), ['data', 'images', '--json'], { cwd: folder });
-  expect(JSON.parse(stdout)).toMatchObject({ kind: 'pictures', shape: [8, 16, 3] });
+  expect(JSON.parse(stdout)).toMatchObject({ kind: 'images', shape: [8, 16, 3] });
 
   await expectApiToWork(join(prefix, 'lib'));
 });

@@ -10,7 +10,7 @@ import type { Usage } from '../../trainer/formats/mur/usage.ts';
 import { csvRecord } from '../../trainer/inference/csv.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
-import { writePictures } from '../support/picture-folder.ts';
+import { writeImages } from '../support/image-folder.ts';
 
 const workplace = new Workplace();
 const rowsOf = (csv: string) => Papa.parse<string[]>(csv.trimEnd(), { delimiter: ',' }).data;
@@ -211,7 +211,7 @@ describe('evaluate', () => {
     const base = imagePreparation([28, 28], [...'0123456789']);
     const preparation = { ...base, input: { ...base.input, bitDepth: 10 } };
     await writeModel('deep.mur', { task: 'classification', preparation }, Array(784).fill(Array(10).fill(0)));
-    await writePictures(workplace.path('png'), digitsDataset({ seed: 1, train: 60, test: 60 }));
+    await writeImages(workplace.path('png'), digitsDataset({ seed: 1, train: 60, test: 60 }));
     expect((await evaluate('deep.mur', 'png')).stderr).toContain('another bit depth or background');
   });
 

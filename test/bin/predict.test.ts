@@ -11,7 +11,7 @@ import { initialParameters } from '../../trainer/models/initial-parameters.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { transformer } from '../../trainer/models/transformer.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
-import { writePictures } from '../support/picture-folder.ts';
+import { writeImages } from '../support/image-folder.ts';
 import { trainedContainer } from '../support/trained-container.ts';
 import { murmur } from './murmur.ts';
 
@@ -30,7 +30,7 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-predict-'));
   const digits = digitsDataset({ seed: 1, train: 1500, test: 60 });
   await write('digits.mur', encodeContainer(await trainedContainer(topologyOf('mlp-100').topology, digits, 150)));
-  await writePictures(join(folder, 'png'), digitsDataset({ seed: 1, train: 1, test: 60 }));
+  await writeImages(join(folder, 'png'), digitsDataset({ seed: 1, train: 1, test: 60 }));
 
   const column = (name: string) => ({ kind: 'number' as const, name, mean: 10, deviation: 2, missing: false });
   const layers = [{ class_name: 'Dense', config: { units: 1, batch_input_shape: [null, 2] } }];

@@ -14,7 +14,7 @@ import { manifestOf } from '../../trainer/resolver/manifest.ts';
 import { taskOf } from '../../trainer/tasks/tasks.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { failureOf } from '../support/failures.ts';
-import { writePictures } from '../support/picture-folder.ts';
+import { writeImages } from '../support/image-folder.ts';
 import { stripes } from '../support/stripes.ts';
 import { npyBytes } from '../trainer/data/arrays/npy-bytes.ts';
 
@@ -27,7 +27,7 @@ const digits = digitsDataset({ seed: 1, train: TRAIN, test: TEST });
 const writers: Readonly<Record<string, (folder: string) => Promise<void>>> = {
   mnist: (folder) => writeDigits(folder, digits),
   idx: (folder) => writeDigits(folder, digits),
-  images: (folder) => writePictures(folder, digits),
+  images: (folder) => writeImages(folder, digits),
   async cifar10(folder) {
     const names = [1, 2, 3, 4, 5].map((number) => `data_batch_${number}`);
     for (const name of names) await writeFile(join(folder, `${name}.bin`), cifarRecords(TRAIN / 5, 1));

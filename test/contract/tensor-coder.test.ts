@@ -5,7 +5,7 @@ import type { TensorCoder, TensorContext } from '../../src/compression/tensor-co
 import { tensorCoder, tensorCoders } from '../../src/compression/tensor-coders/tensor-coders.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { type CodedCase, independentTensor, pictureKernel, sizeOf } from '../support/coded-tensors.ts';
+import { type CodedCase, imageWeights, independentTensor, sizeOf } from '../support/coded-tensors.ts';
 
 /**
  * Shapes of biases, dense weight matrices with and without an image input, convolution kernels and degenerate tensors.
@@ -60,7 +60,7 @@ describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the te
   });
 
   test('round-trips a weight matrix of realistic size', () => {
-    const { codes, context } = pictureKernel(seededRandom('kernel'), 28, 100, 8, 0.03);
+    const { codes, context } = imageWeights(seededRandom('kernel'), 28, 100, 8, 0.03);
     expect(coder.decode(coder.encode(codes, context), context)).toEqual(codes);
   });
 

@@ -54,8 +54,8 @@ interface Case {
 const preparation = imagePreparation([8, 8, 3], ['cat', 'dog', 'sparrow']);
 const pixels = Uint8Array.from({ length: 4 * 192 }, (_, at) => (at * 89) % 256);
 const tokens = { kind: 'characters', characters } as const;
-const cases: Record<'pictures' | 'text', Case> = {
-  pictures: {
+const cases: Record<'images' | 'text', Case> = {
+  images: {
     network: convolutions,
     usage: { task: 'classification', preparation },
     raw: pixels,

@@ -1,6 +1,6 @@
 """Runs inference on raw data with a model from `murmur export --to safetensors`, using only the exported file.
 
-python torch_networks.py pictures FILE PIXELS   one byte per pixel, image after image
+python torch_networks.py images FILE PIXELS     one byte per pixel, image after image
 python torch_networks.py text FILE TEXT         a text as long as the model's context
 
 Prints the outputs as JSON, and the name of the likeliest one of the first sample.
@@ -21,8 +21,8 @@ def main(kind, path, data):
     preparation = json.loads(metadata["preparation"])
     with open(data, "rb") as raw:
         content = raw.read()
-    if kind == "pictures":
-        outputs = convolutions(weights, pictures(content, preparation["input"]))
+    if kind == "images":
+        outputs = convolutions(weights, images(content, preparation["input"]))
         names = json.loads(metadata["classes"])
     else:
         names = preparation["input"]["tokens"]["characters"]
@@ -32,7 +32,7 @@ def main(kind, path, data):
     print(json.dumps({"outputs": outputs.flatten().tolist(), "likeliest": likeliest}))
 
 
-def pictures(content, scaling):
+def images(content, scaling):
     pixels = torch.frombuffer(bytearray(content), dtype=torch.uint8).reshape(-1, *scaling["shape"])
     mean, deviation = torch.tensor(scaling["mean"]), torch.tensor(scaling["deviation"])
     return ((pixels / 255 - mean) / deviation).permute(0, 3, 1, 2)

@@ -24,7 +24,7 @@ export function independentTensor(
  * Like the first kernel of a trained and pruned network, [side * side, units]: each unit has a few smooth bumps of
  * either sign, and of those, with some noise, about a share of `density` is large enough to survive.
  */
-export function pictureKernel(random: Random, side: number, units: number, levels: number, density: number): CodedCase {
+export function imageWeights(random: Random, side: number, units: number, levels: number, density: number): CodedCase {
   const weights = new Float32Array(side * side * units);
   for (let unit = 0; unit < units; unit++) {
     const bumps = Array.from({ length: 3 }, () => ({

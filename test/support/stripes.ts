@@ -5,7 +5,7 @@ import { classificationFields, type Split } from '../../trainer/data/dataset.ts'
 const SIDE = 8;
 const CLASSES = 4;
 
-/** A toy: noise with one bright row, and the class says in which quarter of the picture it is. */
+/** A toy: noise with one bright row, and the class says in which quarter of the image it is. */
 export const stripes: DataSource = {
   name: 'stripes',
   model: 'mlp-64',

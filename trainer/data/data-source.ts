@@ -17,7 +17,7 @@ export interface DataSource {
   readonly files: FileConvention | null;
   /** The default model from the zoo for this kind of data. */
   readonly model: string;
-  /** The kinds of model input that this source can give. The default is only `pictures`. */
+  /** The kinds of model input that this source can give. The default is only `images`. */
   readonly inputs?: readonly Preparation['input']['kind'][];
   /** The task, if it is the same for all data of this kind. Undefined if it must be inferred from the data. */
   readonly task?: TaskName;

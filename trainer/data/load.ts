@@ -47,9 +47,9 @@ export async function loadDataset(
   return data.augment ? augmented(dataset) : dataset;
 }
 
-const INPUT_NAMES = { pictures: 'images', text: 'text', table: 'a table', numbers: 'arrays' } as const;
+const INPUT_NAMES = { images: 'images', text: 'text', table: 'a table', numbers: 'arrays' } as const;
 
-function requireSameInput({ name, inputs = ['pictures'] }: DataSource, { preparation: { input } }: Reference): void {
+function requireSameInput({ name, inputs = ['images'] }: DataSource, { preparation: { input } }: Reference): void {
   if (inputs.includes(input.kind)) return;
   const problem = `the model was trained on ${INPUT_NAMES[input.kind]}, but data.kind is ${name}`;
   const hint = 'set data.kind and data.path to data of that kind, or remove start';

@@ -7,7 +7,7 @@ const name = z.string().max(200);
 
 /** Image input. Each channel is normalized as (byte / 255 - mean) / deviation. */
 const imageInputSchema = z.strictObject({
-  kind: z.literal('pictures'),
+  kind: z.literal('images'),
   /** Height, width, channels. */
   shape: z.tuple([z.int().positive(), z.int().positive(), z.int().positive()]),
   mean: z.array(z.number()),

@@ -1,5 +1,4 @@
 import type { BackendName } from '../../src/config/backends.ts';
-import { storedDataKind } from '../../src/config/former-names.ts';
 import type { Scores } from '../../src/config/metrics.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
@@ -50,7 +49,7 @@ export async function evaluatePath(container: Container, init: EvaluateInit): Pr
   const usage = usageOf(container);
   const { kind } = usage.preparation.input;
   const isTabular = container.usage !== undefined && (kind === 'table' || kind === 'numbers');
-  const isByRow = isTabular || (kind === 'pictures' && (await hasImageColumn(init.path)));
+  const isByRow = isTabular || (kind === 'images' && (await hasImageColumn(init.path)));
   const isTrainedOn = await isTrainingData(init.path, nodeDisk, referenceOf(container));
   return isByRow ? evaluateRows(container, usage, init, isTrainedOn) : evaluateTestSet(container, init, isTrainedOn);
 }
@@ -78,14 +77,14 @@ async function evaluateTestSet(
     ...decodingWarnings(container.usage, dataset),
   ];
   init.onRemarks({ notes: [], warnings });
-  return { ...score, data: storedDataKind(dataset.name), task: dataset.task, ...(warnings.length > 0 && { warnings }) };
+  return { ...score, data: dataset.name, task: dataset.task, ...(warnings.length > 0 && { warnings }) };
 }
 
 /** An image data set chooses its own bit depth and background, which may differ from the model's. */
 function decodingWarnings(usage: Usage | undefined, { preparation }: Dataset): string[] {
   const trained = usage?.preparation.input;
   const given = preparation?.input;
-  if (trained?.kind !== 'pictures' || given?.kind !== 'pictures') return [];
+  if (trained?.kind !== 'images' || given?.kind !== 'images') return [];
   if (trained.bitDepth === given.bitDepth && trained.background === given.background) return [];
   const problem = 'the images are decoded with another bit depth or background than in training';
   return [`${problem}; murmur predict uses the model's settings`];
@@ -115,6 +114,6 @@ async function evaluateRows(
 
 function targetHint(input: Usage['preparation']['input']): string {
   if (input.kind === 'table') return `pass a table with values in the column ${input.target}`;
-  if (input.kind === 'pictures') return "pass a table whose label column contains the model's classes";
+  if (input.kind === 'images') return "pass a table whose label column contains the model's classes";
   return 'pass an .npz file with x and y, or put y_test.npy next to x_test.npy';
 }

@@ -33,7 +33,7 @@ export async function openSamples(usage: Usage, path: string, disk: Disk): Promi
 async function openAs(usage: Usage, path: string, disk: Disk): Promise<InputSamples> {
   const { input } = usage.preparation;
   const content = await contentOf(path, disk);
-  if (input.kind === 'pictures') return openImages(usage, input, { path, content }, disk);
+  if (input.kind === 'images') return openImages(usage, input, { path, content }, disk);
   if (input.kind === 'numbers' && content === 'arrays') return arraySamples(usage, input, path, disk);
   if (input.kind === 'table' && content === 'other') return tableSamples(usage, input, [path], disk);
   if (input.kind === 'table' && content === 'folder') {

@@ -1,6 +1,6 @@
 import type { Preparation } from '../data/preparation.ts';
 
-export type ImageInput = Preparation['input'] & { readonly kind: 'pictures' };
+export type ImageInput = Preparation['input'] & { readonly kind: 'images' };
 
 /** Normalizes the image that starts at `pixels[from]` and writes it into a batch in channels-last order. */
 export type PixelWriter = (pixels: ArrayLike<number>, from: number, into: Float32Array, offset: number) => void;

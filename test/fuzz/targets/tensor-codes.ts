@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { tensorCoders } from '../../../src/compression/tensor-coders/tensor-coders.ts';
 import { seededRandom } from '../../../src/support/random.ts';
-import { type CodedCase, independentTensor, pictureKernel, sizeOf } from '../../support/coded-tensors.ts';
+import { type CodedCase, imageWeights, independentTensor, sizeOf } from '../../support/coded-tensors.ts';
 import type { FuzzTarget } from '../fuzz.ts';
 import { mutatedBytes, pick, randomBytes } from '../mutations.ts';
 
@@ -11,7 +11,7 @@ const tensors: readonly CodedCase[] = [
   independentTensor(random, [30, 10], 1, 0.05),
   independentTensor(random, [3, 3, 4, 8], 255, 0.4),
   independentTensor(random, [5, 0], 4, 0.5),
-  pictureKernel(random, 8, 12, 8, 0.1),
+  imageWeights(random, 8, 12, 8, 0.1),
 ];
 const samples = tensorCoders.map((coder) => {
   const encoded = tensors.map(({ codes, context }) => coder.encode(codes, context));

@@ -6,8 +6,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import type { Split } from '../../../trainer/data/dataset.ts';
 import { pixelsOf } from '../../support/digits-folder.ts';
+import { writeImages } from '../../support/image-folder.ts';
 import { openData } from '../../support/open-data.ts';
-import { writePictures } from '../../support/picture-folder.ts';
 import { npyBytes } from './arrays/npy-bytes.ts';
 import { idxBytes } from './idx-bytes.ts';
 
@@ -74,7 +74,7 @@ test('the same digits have the same digest in every format', async () => {
     }
     digests.push([form, (await openData(kind, join(folder, String(at)))).digest]);
   }
-  await writePictures(join(folder, 'png'), digits);
+  await writeImages(join(folder, 'png'), digits);
   digests.push(['as images', (await openData('images', join(folder, 'png'))).digest]);
   const [[, digest]] = digests as [[string, string]];
   expect(digest).toMatch(/^[0-9a-f]{16}$/);

@@ -20,7 +20,7 @@ test('the task defaults to that of the data set', () => {
 });
 
 test('regression errors are reported in the original units', () => {
-  const input = { kind: 'pictures', shape: [1, 1, 1], mean: [0], deviation: [1] } as const;
+  const input = { kind: 'images', shape: [1, 1, 1], mean: [0], deviation: [1] } as const;
   const preparation = { input: { ...input, shape: [1, 1, 1] as [number, number, number] }, outputs: null };
   const scale = [{ mean: 50, deviation: 20 }];
   const prices = { ...dataset, task: 'regression', outputShape: [1], preparation: { ...preparation, scale } };

@@ -14,8 +14,8 @@ import { usageOf } from '../../../trainer/inference/usage-of.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
 import { pixelsOf } from '../../support/digits-folder.ts';
 import { failureOf } from '../../support/failures.ts';
+import { writeImages } from '../../support/image-folder.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
-import { writePictures } from '../../support/picture-folder.ts';
 import { npyBytes } from '../data/arrays/npy-bytes.ts';
 import { idxBytes } from '../data/idx-bytes.ts';
 
@@ -54,7 +54,7 @@ describe('digits are preprocessed bit for bit as in training', () => {
   let folder: string;
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'murmur-new-'));
-    await writePictures(folder, digits);
+    await writeImages(folder, digits);
   });
   afterAll(() => rm(folder, { recursive: true }));
 
@@ -76,7 +76,7 @@ describe('digits are preprocessed bit for bit as in training', () => {
   });
 
   test('from images in class folders', async () => {
-    await writeFile(join(folder, 'test/broken.png'), 'no picture');
+    await writeFile(join(folder, 'test/broken.png'), 'not an image');
     const samples = await openSamples(usage, join(folder, 'test'), nodeDisk);
     const [row, wanted] = [new Float32Array(784), testSamplesOf(digits)];
     expect(samples.count).toBe(31);
@@ -138,8 +138,8 @@ describe('rows of a table', () => {
     expect(lacking.message).toMatch(
       /^\/data\/new.csv: columns: the column color is missing \(found weight, price\); include [^\n]+$/,
     );
-    const picture = await failureOf(ask(usage, 'a.png', Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0)), 'DATA_CORRUPT');
-    expect(picture.message).toMatch(/cannot read an image; pass a table .* with the columns weight, color, price$/);
+    const image = await failureOf(ask(usage, 'a.png', Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 0)), 'DATA_CORRUPT');
+    expect(image.message).toMatch(/cannot read an image; pass a table .* with the columns weight, color, price$/);
     await failureOf(openSamples(usage, '/nowhere', memoryDisk({})), 'DATA_MISSING');
   });
 });
@@ -176,8 +176,8 @@ describe('arrays of numbers', () => {
     const usage = usageIn(await learn('arrays', files));
     const wide = await failureOf(ask(usage, 'x.npy', npyBytes('<f4', [15, 4], x)), 'DATA_CORRUPT');
     expect(wide.message).toMatch(/samples: each sample has shape 4, but the model expects 3; [^\n]+$/);
-    const pictures = usageOf({ model: topologyOf('lenet-5') });
-    const small = await failureOf(ask(pictures, 'x.npy', npyBytes('<f4', [15, 2, 2], x)), 'DATA_CORRUPT');
+    const images = usageOf({ model: topologyOf('lenet-5') });
+    const small = await failureOf(ask(images, 'x.npy', npyBytes('<f4', [15, 2, 2], x)), 'DATA_CORRUPT');
     expect(small.message).toMatch(/images: the images are 2 x 2, but the model expects 28 x 28 x 1; [^\n]+$/);
   });
 });

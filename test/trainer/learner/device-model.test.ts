@@ -11,7 +11,7 @@ import { topologyOf } from '../../../trainer/models/zoo.ts';
 import { describeOn, presentBackends, tensorflow } from '../../support/backends.ts';
 import { countTransfers } from '../../support/watch-binding.ts';
 
-const pictures = network([6, 6, 2], ({ Conv2D, BatchNormalization, Flatten, Dense }, input) =>
+const images = network([6, 6, 2], ({ Conv2D, BatchNormalization, Flatten, Dense }, input) =>
   Dense(Flatten(BatchNormalization(Conv2D(input, { filters: 4, kernelSize: 3, activation: 'tanh' }))), { units: 5 }),
 ).toJSON();
 const text = transformer({ vocabulary: 11, context: 8, width: 16, heads: 2, blocks: 1 }).toJSON();
@@ -31,8 +31,8 @@ describeOn([tensorflow, 'webgpu'], 'the default exchange', (backend) => {
   };
 
   test.each([
-    ['sgd', pictures],
-    ['nesterov', pictures],
+    ['sgd', images],
+    ['nesterov', images],
     ['adamw', text],
     ['muon', text],
   ])('agrees with the cpu backend after 50 steps of %s', async (optimizer, topology) => {

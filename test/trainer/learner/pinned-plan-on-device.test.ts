@@ -18,7 +18,7 @@ import { describeOn, tensorflow } from '../../support/backends.ts';
 import { pinnedManifest } from '../../support/manifest.ts';
 import { SteppedTrainer } from '../../support/stepped-trainer.ts';
 
-const pictures = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPooling2D, Flatten, Dense }, input) => {
+const images = networkOf([12, 12, 3], ({ Conv2D, BatchNormalization, MaxPooling2D, Flatten, Dense }, input) => {
   const seen = BatchNormalization(Conv2D(input, { filters: 8, kernelSize: 3, activation: 'relu' }));
   return Dense(Flatten(MaxPooling2D(seen)), { units: 10 });
 });
@@ -57,12 +57,12 @@ const forTransformers = {
 
 describeOn(['webgpu', tensorflow], 'a pinned plan', (backend) => {
   test.each([
-    ['a convolutional network', pictures, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1e-5],
+    ['a convolutional network', images, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1e-5],
     ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batchSize: 1, clipNorm: 1 }, 1e-5],
     ['a small one with Muon', fewerCharacters, forTransformers, 1e-2],
   ])('matches a trainer on cpu: %s', async (_name, model, training, tolerance) => {
     // A software adapter takes seconds per step.
-    const [rounds, localSteps] = model === pictures ? [2, 2] : [1, 1];
+    const [rounds, localSteps] = model === images ? [2, 2] : [1, 1];
     const sections = { training, exchange: { ...exchange, localSteps, density: 0.9 } };
     const device = await trainerOn(backend, model, sections);
     const oracle = await trainerOn('cpu', model, sections);

@@ -27,7 +27,7 @@ export const arrays: DataSource = {
   model: 'mlp-64',
   name: 'arrays',
   files: arrayFiles,
-  inputs: ['numbers', 'pictures'],
+  inputs: ['numbers', 'images'],
   options: ['shards', 'testPath'],
   open: openArrays,
 };

@@ -56,7 +56,7 @@ export function detectRendering(sample: readonly ImageFile[], reader: Pick<Image
 
 /** Returns the rendering settings of a reference. */
 export function renderingOf({ preparation }: Reference): Rendering {
-  if (preparation.input.kind !== 'pictures') return {};
+  if (preparation.input.kind !== 'images') return {};
   const { bitDepth, background } = preparation.input;
   return { ...(bitDepth !== undefined && { bitDepth }), ...(background !== undefined && { background }) };
 }

@@ -178,7 +178,7 @@ type ImageSides = readonly [number, number, number];
 
 function savedShape(reference: Reference | null): ImageSides | null {
   const input = reference?.field === 'start' || reference?.hasSavedInputs ? reference.preparation.input : null;
-  return input?.kind === 'pictures' ? input.shape : null;
+  return input?.kind === 'images' ? input.shape : null;
 }
 
 function corrupt(file: string, problem: string, hint: string): MurmurError {

@@ -38,7 +38,7 @@ export function normalizationTables(channels: number, white: number): Float32Arr
 export function imagePreparation(sampleShape: readonly number[], outputs: readonly string[]): Preparation {
   const [height = 1, width = 1, channels = 1] = sampleShape;
   return {
-    input: { kind: 'pictures', shape: [height, width, channels], ...scalingOf(channels) },
+    input: { kind: 'images', shape: [height, width, channels], ...scalingOf(channels) },
     outputs: [...outputs],
   };
 }

@@ -27,7 +27,7 @@ export const table: DataSource = {
   model: 'mlp-64',
   name: 'table',
   files: tableFiles,
-  inputs: ['table', 'pictures'],
+  inputs: ['table', 'images'],
   options: ['target', 'columns', 'shards', 'testPath'],
   open: openTable,
 };
@@ -62,7 +62,7 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
       ...(first && { firstHeldOut: images(first).test }),
     };
   }
-  if (sharedInput?.kind === 'pictures') throw notImages(train, reference!);
+  if (sharedInput?.kind === 'images') throw notImages(train, reference!);
 
   const prepared =
     sharedInput?.kind === 'table'

@@ -5,7 +5,7 @@ import { usageOf } from '../../inference/usage-of.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { TaskName } from '../../tasks/task.ts';
 import type { Container } from '../mur/container.ts';
-import { type Usage, usageSchema } from '../mur/usage.ts';
+import { storedPreparation, type Usage, usageSchema } from '../mur/usage.ts';
 
 /** Metadata saved with an exported model, so that other frameworks can prepare its inputs and read its outputs. */
 export interface UsageMetadata {
@@ -28,7 +28,9 @@ export function usageMetadata(container: Pick<Container, 'model' | 'usage'>): Us
     task,
     ...(outputs && { classes: outputs }),
     preparation:
-      tokenizer === null ? preparation : { ...preparation, input: { kind: 'text', tokens: { kind: 'tokenizer' } } },
+      tokenizer === null
+        ? storedPreparation(preparation)
+        : { ...preparation, input: { kind: 'text', tokens: { kind: 'tokenizer' } } },
     ...(tokenizer !== null && { tokenizer }),
   };
 }
@@ -54,7 +56,7 @@ function inputText({ model }: Pick<Container, 'model'>, input: Preparation['inpu
       );
     case 'numbers':
       return '(value - mean) / deviation, using the values in "preparation"';
-    case 'pictures':
+    case 'images':
       return describeInput(inputShape);
   }
 }

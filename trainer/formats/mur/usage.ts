@@ -23,14 +23,28 @@ const STRUCTURE_PER_BYTE = 64;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 
+/** The value that `.mur` files and exported metadata store for the input kind `images`. */
+const STORED_IMAGES = 'pictures';
+
+/** Parses a stored usage. */
 export const usageSchema = z.strictObject({
   task: z.enum(['classification', 'labels', 'next-token', 'regression']),
-  preparation: preparationSchema,
+  preparation: z.preprocess((stored) => renameInputKind(stored, STORED_IMAGES, 'images'), preparationSchema),
 });
+
+/** Returns the preprocessing parameters as files store them. */
+export function storedPreparation(preparation: Preparation): unknown {
+  return renameInputKind(preparation, 'images', STORED_IMAGES);
+}
+
+function renameInputKind(preparation: unknown, from: string, to: string): unknown {
+  const fields = preparation as { readonly input?: { readonly kind?: unknown } } | null | undefined;
+  return fields?.input?.kind === from ? { ...fields, input: { ...fields.input, kind: to } } : preparation;
+}
 
 /** Serializes the usage section as deflated JSON. */
 export function packUsage({ task, preparation }: Usage): Uint8Array {
-  const json = Buffer.from(JSON.stringify({ task, preparation }));
+  const json = Buffer.from(JSON.stringify({ task, preparation: storedPreparation(preparation) }));
   if (json.length > MAX_USAGE_BYTES) {
     throw new RangeError(`the names and tokens take ${json.length} bytes, but the limit is ${MAX_USAGE_BYTES}`);
   }

@@ -3,10 +3,10 @@ import { codeTensor, contextCoder } from '../../../../src/compression/tensor-cod
 import { statisticsOf } from '../../../../src/compression/tensor-coders/tensor-statistics.ts';
 import { type BitCoder, PROBABILITY_SCALE } from '../../../../src/entropy-coding/range-coder.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
-import { type CodedCase, entropyBytes, independentTensor, pictureKernel } from '../../../support/coded-tensors.ts';
+import { type CodedCase, entropyBytes, imageWeights, independentTensor } from '../../../support/coded-tensors.ts';
 
 const random = seededRandom('context');
-const kernel = pictureKernel(random, 28, 100, 8, 0.04);
+const kernel = imageWeights(random, 28, 100, 8, 0.04);
 const plain = independentTensor(random, [300, 100], 8, 0.06);
 
 /** Returns the information content of the codes under the coder's own model, in bytes. */

@@ -3,7 +3,7 @@ import { huffmanCoder } from '../../../../src/compression/tensor-coders/huffman.
 import { riceCoder } from '../../../../src/compression/tensor-coders/rice.ts';
 import { survivorsOf } from '../../../../src/compression/tensor-coders/survivors.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
-import { entropyBytes, independentTensor, pictureKernel } from '../../../support/coded-tensors.ts';
+import { entropyBytes, imageWeights, independentTensor } from '../../../support/coded-tensors.ts';
 
 test.each([0.01, 0.03, 0.1, 0.3])(
   'at a density of %d independent entries take hardly more than their entropy',
@@ -16,7 +16,7 @@ test.each([0.01, 0.03, 0.1, 0.3])(
 );
 
 test('Huffman coding approaches the entropy of gaps and indices, which is lower for clustered weights', () => {
-  const { codes, context } = pictureKernel(seededRandom('gaps'), 28, 300, 8, 0.03);
+  const { codes, context } = imageWeights(seededRandom('gaps'), 28, 300, 8, 0.03);
   const { gaps, places } = survivorsOf(codes);
   // A gap's three leading bits are coded, and the others are stored raw.
   const others = gaps.map((gap) => Math.max(0, 29 - Math.clz32(gap)));

@@ -150,28 +150,28 @@ describe('a compressed model', () => {
   });
 
   test('does not prune convolutions that are a small part of the kept weights', () => {
-    const picture = layoutOf([
+    const image = layoutOf([
       { name: 'convolution/kernel', shape: [3, 3, 4, 8] },
       { name: 'dense/kernel', shape: [100, 50] },
     ]);
-    const values = Float32Array.from({ length: picture.size }, () => random.normal());
+    const values = Float32Array.from({ length: image.size }, () => random.normal());
     const keptAt = (density: number) => {
-      const replica = new CompressedModel(picture, { density, levels: null });
+      const replica = new CompressedModel(image, { density, levels: null });
       replica.refresh(values, 0.9);
       return replica.kept()!.map(({ length }) => length);
     };
     const [convolution, dense] = keptAt(0.2);
     expect(convolution).toBe(288);
-    expect(convolution! + dense!).toBeGreaterThan(0.19 * picture.size);
-    expect(convolution! + dense!).toBeLessThan(0.22 * picture.size);
+    expect(convolution! + dense!).toBeGreaterThan(0.19 * image.size);
+    expect(convolution! + dense!).toBeLessThan(0.22 * image.size);
     expect(keptAt(0.1)[0]).toBeLessThan(288);
   });
 
   test('never prunes depthwise kernels, embeddings, gains and biases, and gives them sixteen values', () => {
     const { layout } = modelSpecOf(
       network([8], ({ Embedding, Reshape, SeparableConv2D, LayerNormalization, Flatten, Dense }, tokens) => {
-        const picture = Reshape(Embedding(tokens, { inputDim: 20, outputDim: 32 }), { targetShape: [8, 8, 4] });
-        const seen = LayerNormalization(SeparableConv2D(picture, { filters: 24, kernelSize: 3, padding: 'same' }));
+        const image = Reshape(Embedding(tokens, { inputDim: 20, outputDim: 32 }), { targetShape: [8, 8, 4] });
+        const seen = LayerNormalization(SeparableConv2D(image, { filters: 24, kernelSize: 3, padding: 'same' }));
         return Dense(Flatten(seen), { units: 4 });
       }).toJSON(),
     );
@@ -203,13 +203,13 @@ describe('a compressed model', () => {
   });
 
   test('uses sixteen values for unpruned convolutions of any size', () => {
-    const picture = layoutOf([
+    const image = layoutOf([
       { name: 'convolution/kernel', shape: [3, 3, 32, 16] },
       { name: 'dense/kernel', shape: [100, 50] },
     ]);
-    const values = Float32Array.from({ length: picture.size }, () => random.normal());
+    const values = Float32Array.from({ length: image.size }, () => random.normal());
     const valuesAt = (density: number) => {
-      const replica = new CompressedModel(picture, { density, levels: 8 });
+      const replica = new CompressedModel(image, { density, levels: 8 });
       replica.refresh(values, 0.9);
       return (replica.tensors(values) as readonly CodedTensor[]).map(({ codebook }) => codebook.length);
     };

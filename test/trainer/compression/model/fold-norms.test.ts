@@ -14,11 +14,11 @@ import { topologyOf } from '../../../../trainer/models/zoo.ts';
 
 type Build = (layers: LayerCalls, x: NetworkNode) => NetworkNode;
 
-const picture = [6, 6, 3];
+const image = [6, 6, 3];
 /** A batch norm after each layer type, including layers that it cannot be folded into. */
 const networks: Record<string, readonly [shape: readonly number[], Build]> = {
   'behind layers that can take it in': [
-    picture,
+    image,
     ({ Conv2D, DepthwiseConv2D, SeparableConv2D, BatchNormalization, Flatten, Dense, ReLU }, x) => {
       const first = ReLU(BatchNormalization(Conv2D(x, { filters: 4, kernelSize: 3, useBias: false })));
       const second = BatchNormalization(DepthwiseConv2D(first, { kernelSize: 2, depthMultiplier: 2 }), {
@@ -29,7 +29,7 @@ const networks: Record<string, readonly [shape: readonly number[], Build]> = {
     },
   ],
   'behind layers that cannot': [
-    picture,
+    image,
     ({ Conv2D, Conv2DTranspose, BatchNormalization, Add, Flatten, Dense }, x) => {
       const first = BatchNormalization(
         Conv2D(BatchNormalization(x), { filters: 3, kernelSize: 1, activation: 'relu' }),
@@ -40,7 +40,7 @@ const networks: Record<string, readonly [shape: readonly number[], Build]> = {
     },
   ],
   'behind kernels made of other numbers': [
-    picture,
+    image,
     ({ Conv2D, BatchNormalization, Flatten, Dense }, x) => {
       const first = BatchNormalization(Conv2D(x, { filters: 3, kernelSize: 2, weightNorm: true }));
       return Dense(BatchNormalization(Dense(Flatten(first), { units: 7, hashedTo: 20 })), { units: 2 });

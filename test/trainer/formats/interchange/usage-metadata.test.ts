@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { usageMetadata } from '../../../../trainer/formats/interchange/usage-metadata.ts';
+import { usageFromMetadata, usageMetadata } from '../../../../trainer/formats/interchange/usage-metadata.ts';
 import { topologyOf } from '../../../../trainer/models/zoo.ts';
 
 test('export metadata comes from the usage section, or else from the input shape', () => {
@@ -10,6 +10,7 @@ test('export metadata comes from the usage section, or else from the input shape
     classes: ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9'],
     preparation: { input: { kind: 'pictures', shape: [28, 28, 1], mean: [0], deviation: [1] } },
   });
+  expect(usageFromMetadata(metadata)?.preparation.input.kind).toBe('images');
 });
 
 test('a tokenizer.json is exported separately and unchanged', () => {

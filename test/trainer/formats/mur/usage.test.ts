@@ -1,4 +1,4 @@
-import { deflateRawSync } from 'node:zlib';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { imagePreparation } from '../../../../trainer/data/images/normalization.ts';
@@ -19,7 +19,7 @@ const tables = Array.from({ length: 20_000 }, (_, at) => ({
 }));
 
 const usages: Record<string, Usage> = {
-  pictures: { task: 'classification', preparation: imagePreparation([28, 28], ['0', 'seven', 'drei']) },
+  images: { task: 'classification', preparation: imagePreparation([28, 28], ['0', 'seven', 'drei']) },
   'a vocabulary of 50,000 tokens': {
     task: 'next-token',
     preparation: {
@@ -50,29 +50,33 @@ describe('a file with a usage section has version 3:', () => {
   });
 });
 
+test('the input kind of images is stored as "pictures"', () => {
+  expect(JSON.parse(`${inflateRawSync(packUsage(usages['images']!))}`).preparation.input.kind).toBe('pictures');
+});
+
 describe('an invalid usage section is rejected:', () => {
   const packed = (value: unknown) => deflateRawSync(typeof value === 'string' ? value : JSON.stringify(value));
-  const { pictures } = usages as { pictures: Usage };
+  const { images } = usages as { images: Usage };
   test.each<[string, Uint8Array, RegExp]>([
     ['bytes that were not deflated', Uint8Array.of(7, 7, 7), /cannot be decompressed/],
     ['more than it may have', packed(' '.repeat(2 ** 26 + 1)), /cannot be decompressed/],
     ['a million values from a few bytes', packed(`[${'0,'.repeat(1e6)}0]`), /too many JSON values/],
     ['a text that is no JSON', packed('{"task":'), /not valid JSON/],
-    ['an unknown task', packed({ ...pictures, task: 'sing' }), /^task: /],
+    ['an unknown task', packed({ ...images, task: 'sing' }), /^task: /],
     [
       'an unknown kind of input',
-      packed({ ...pictures, preparation: { input: { kind: 'smell' } } }),
+      packed({ ...images, preparation: { input: { kind: 'smell' } } }),
       /^preparation.input/,
     ],
-    ['a field too many', packed({ ...pictures, more: 1 }), /more/],
+    ['a field too many', packed({ ...images, more: 1 }), /more/],
   ])('%s', async (_what, bytes, problem) => {
     const { failure } = await failureOf(async () => unpackUsage(bytes), 'MESSAGE_INVALID');
     expect(failure).toMatchObject({ field: 'usage', problem: expect.stringMatching(problem) });
   });
 
   test('with the name of the file', async () => {
-    const bytes = encodeContainer({ ...sample, usage: pictures });
-    const at = Buffer.from(bytes).indexOf(packUsage(pictures));
+    const bytes = encodeContainer({ ...sample, usage: images });
+    const at = Buffer.from(bytes).indexOf(packUsage(images));
     bytes[at] = 0xff;
     const { message } = await failureOf(readContainer('a.mur', inPieces(bytes)), 'FILE_INVALID');
     expect(message).toMatch(/^a.mur: usage: [^\n]+; copy the file again[^\n]+$/);

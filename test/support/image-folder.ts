@@ -4,8 +4,8 @@ import { encode } from 'fast-png';
 import type { Dataset } from '../../trainer/data/dataset.ts';
 import { pixelsOf } from './digits-folder.ts';
 
-/** Writes a data set of generated digits as people have pictures: a PNG file each, in a folder for each class. */
-export async function writePictures(folder: string, { train, test }: Dataset): Promise<void> {
+/** Writes generated digits as PNG files, with a folder for each class. */
+export async function writeImages(folder: string, { train, test }: Dataset): Promise<void> {
   for (const [name, split] of [['train', train] as const, ['test', test] as const]) {
     const pixels = pixelsOf(split);
     for (let index = 0; index < split.count; index++) {
