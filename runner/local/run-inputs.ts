@@ -120,8 +120,11 @@ export async function compareRepetition(
   const compared = ['events.jsonl', ...models].filter((name) => existsSync(join(original, name)));
   if (compared.length === 0) return { isEqual: true, text: `${original} has no results to compare with.` };
   const differing: string[] = [];
-  for (const name of compared)
-    if ((await digestOf(join(original, name))) !== (await digestOf(join(repeated, name)))) differing.push(name);
+  for (const name of compared) {
+    // Stored simulations may have `peer-K.mur` for `K.mur`.
+    const counterpart = name.replace('peer-', '');
+    if ((await digestOf(join(original, name))) !== (await digestOf(join(repeated, counterpart)))) differing.push(name);
+  }
   if (differing.length === 0) return { isEqual: true, text: `The result is equal to the bit to that in ${original}.` };
   const causes = changed.length > 0 ? changed : changedSoftware(readInputs(original));
   const what = differing.some((name) => models.includes(name)) ? 'The models differ' : 'The events differ';

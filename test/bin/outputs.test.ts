@@ -118,7 +118,7 @@ describe.runIf(process.platform === 'linux')('standard output', () => {
     expect(await shell(line)).toEqual(failure('ENOSPC'));
     const folder = join('full', readdirSync(workplace.path('full'))[0]!);
     expect(JSON.parse(read(join(folder, 'summary.json')))).toMatchObject({ converged: true });
-    expect(existsSync(workplace.path(join(folder, 'replicas/peer-0.mur')))).toBe(true);
+    expect(existsSync(workplace.path(join(folder, 'replicas/0.mur')))).toBe(true);
   });
 
   test('that is a closed pipe causes no message', async () => {

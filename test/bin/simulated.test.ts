@@ -51,7 +51,7 @@ test('a simulated run writes identical files for the same seed, and different on
   await workplace.write('troubled.mjs', troubled);
   const first = await run('troubled.mjs', 'first');
   const { summary, files, text } = first;
-  const replicas = ['peer-0', 'peer-1', 'peer-2', 'peer-3'].map((peer) => `replicas/${peer}.int32`);
+  const replicas = [0, 1, 2, 3].map((peer) => `replicas/${peer}.int32`);
   const own = [
     'events.jsonl',
     'inputs.json',

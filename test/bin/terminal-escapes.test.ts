@@ -30,7 +30,7 @@ test('no command prints the control characters of column, class and file names',
   await workplace.write('events.jsonl', events);
   const [run] = await readdir(workplace.path('runs'));
   await safeOutput('report', 'events.jsonl', '--run', 'manifest.json', '--out', `out${CONTROLS}\nFORGED`);
-  const model = `runs/${run}/replicas/peer-0.mur`;
+  const model = `runs/${run}/replicas/0.mur`;
 
   const lines = (await safeOutput('predict', model, FILE)).split('\n');
   expect(lines.filter((line) => /^\d+ {2}/.test(line))).toHaveLength(rows.length);

@@ -42,7 +42,7 @@ test('a pruner and a quantizer give model files that open without them, and repe
   expect((await workplace.run('run', folder)).stdout).toContain('equal to the bit');
   for (const name of await readdir(workplace.path(folder)))
     if (name.startsWith('methods-')) await rm(workplace.path(`${folder}/${name}`));
-  expect(await workplace.run('inspect', `${folder}/replicas/peer-0.mur`)).toMatchObject({ status: 0 });
+  expect(await workplace.run('inspect', `${folder}/replicas/0.mur`)).toMatchObject({ status: 0 });
   expect(await workplace.run('report', `${folder}/events.jsonl`, `--run=${folder}/manifest.json`)).toMatchObject({
     status: 0,
   });
@@ -58,7 +58,7 @@ test('the parameter of the example pruner changes which weights it keeps', async
       ...sets(`compression.parameters.decay=${decay}`),
     );
     expect(summary.peers[0].accuracy).toBeGreaterThan(0.6);
-    return readFile(workplace.path(`${folder}/replicas/peer-0.mur`), 'base64');
+    return readFile(workplace.path(`${folder}/replicas/0.mur`), 'base64');
   };
   expect(await modelOf(0.99)).not.toBe(await modelOf(0.9));
 });

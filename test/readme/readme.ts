@@ -10,7 +10,7 @@ export const COMMANDS = {
   install: 'npm install --global --ignore-scripts .',
   run: 'murmur run mixed.ts --mode simulated --out first',
   repeat: 'murmur run mixed.ts --mode simulated --out second',
-  cmp: 'cmp first/*/replicas/peer-2.mur second/*/replicas/peer-2.mur',
+  cmp: 'cmp first/*/replicas/2.mur second/*/replicas/2.mur',
   compare: 'murmur compare mixed.ts --strategies adaptive,one-machine --links 20mbit --steps 50ms --seeds 1',
   launch: 'murmur launch mixed.ts --hosts hosts',
   pip: 'pip install ./python',

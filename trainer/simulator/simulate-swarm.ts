@@ -87,7 +87,7 @@ async function simulate(
       keepsEvents: false,
       // The path is relative to the run's folder, so that runs with the same seed write identical files.
       saveModel: (peer, file) => {
-        const name = `replicas/${peer}.mur`;
+        const name = `replicas/${peerIndex(peer)}.mur`;
         modelFiles.set(name, file);
         return name;
       },
@@ -109,7 +109,7 @@ async function simulate(
     if (skipped.size > 0) warn('FAULTS_SKIPPED', skippedFaultsText([...skipped]));
     await trainers.saveCodeCache?.();
     for (const [k, values] of replicas.entries()) {
-      await folder.tryWrite(`replicas/${survivors[k]}.int32`, new Uint8Array(values.buffer));
+      await folder.tryWrite(`replicas/${peerIndex(survivors[k]!)}.int32`, new Uint8Array(values.buffer));
     }
   } finally {
     for (const [name, file] of modelFiles) await folder.tryWrite(name, file);
