@@ -1,9 +1,12 @@
 /** @module-tag slow */
+
 import { cp, mkdir, readdir, readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import Papa from 'papaparse';
 import { beforeAll, expect, test } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
+import { readManifest } from '../../trainer/run/manifest-file.ts';
+import { acceptedDigests } from '../../trainer/upgrade-manifest.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
@@ -213,5 +216,7 @@ test('a simulated script is repeated from its folder, with the step time that wa
 test('a stored run with manifest 3 and inputs 1 is repeated with the same settings', async () => {
   const sample = fileURLToPath(new URL('../released/manifest-3', import.meta.url));
   const { stdout, stderr } = await workplace.run('run', sample, '--json');
-  expect(JSON.parse(stdout).manifest, stderr).toBe((await readFile(`${sample}/digest.txt`, 'utf8')).trim());
+  const manifest = await readManifest(`${sample}/manifest.json`);
+  const recorded = (await readFile(`${sample}/digest.txt`, 'utf8')).trim();
+  expect([JSON.parse(stdout).manifest, recorded], stderr).toEqual(acceptedDigests(manifest));
 });
