@@ -5,9 +5,9 @@ export default defineScenario({
   peers: 2,
   model: () => tf.sequential({ layers: [tf.layers.dense({ inputShape: [784], units: 4, activation: 'relu' }), tf.layers.dense({ units: 10 })] }),
   data: { kind: 'digits', train: 400, test: 200 },
-  exchange: { density: 0.05 },
+  exchange: { strategy: 'partial', density: 0.05 },
   evaluation: { everySamples: 2000, samples: 100 },
   target: { value: 0.3 },
   limits: { samples: 20000, seconds: 60 },
-  simulation: { happenings: [{ kind: 'slow', peer: 1, slowness: 2, atMs: 100 }] },
+  simulation: { faults: [{ kind: 'slow', peer: 1, slowness: 2, atMs: 100 }] },
 });

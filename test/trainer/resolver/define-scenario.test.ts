@@ -103,7 +103,7 @@ describe('a scenario', () => {
       'a strategy for peers that trust each other',
       { exchange: { strategy: 'dense', untrusted: true } },
       'exchange.untrusted',
-      /is not supported by the dense strategy; set exchange.strategy to adaptive, partial or trellis/,
+      /is not a setting of the strategy dense; set exchange.strategy to adaptive, partial or trellis/,
     ],
     [
       'more untrusted peers than one can watch',
@@ -180,7 +180,7 @@ test.each([
 test.each([
   [
     { density: 0.1 },
-    'exchange.density: is not a setting of the strategy adaptive, but of partial, trellis, dgc and sparseloco; remove it, or set exchange.strategy=partial',
+    'exchange.density: is not a setting of the strategy adaptive, but of partial, trellis, dgc, sparseloco; remove it, or set exchange.strategy=partial',
   ],
   [{ strategy: 'partial', budgetBytesPerSecond: 1000 }, 'set exchange.strategy=adaptive'],
   [{ strategy: 'all-reduce', topology: 'gossip' }, 'exchange.topology: is not a setting of the strategy all-reduce'],

@@ -1,3 +1,4 @@
+import { PLAIN_SGD } from '../../support/manifest.ts';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname } from 'node:path';
@@ -30,7 +31,7 @@ describe('the manifest of a scenario', () => {
     expect((await manifest({ evaluation: { everySamples: 7 } })).evaluation.everySamples).toBe(7);
   });
 
-  test('says of training what is not as ever, and nothing else', async () => {
+  test('has every training setting', async () => {
     const usual = {
       batchSize: 32,
       learningRate: 0.1,
@@ -38,6 +39,7 @@ describe('the manifest of a scenario', () => {
       schedule: 'cosine',
       clipNorm: null,
       l1: 0,
+      ...PLAIN_SGD,
     } as const;
     expect((await manifest()).training).toEqual(usual);
     const training = {

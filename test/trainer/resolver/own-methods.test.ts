@@ -93,7 +93,7 @@ test.each([
   [() => defineStrategy({ name: 'a', synchronous: false, outerOptimizer: (update) => update }), 'all peers'],
   [() => [1, 2].map(() => defineStrategy({ name: 'twice' })), 'defined twice'],
   [() => scenarioWith({ exchange: { strategy: wrongPruner } }), 'create it with defineStrategy'],
-  [() => scenarioWith({ exchange: { strategy: signs, untrusted: true } }), 'not supported by the signs strategy'],
+  [() => scenarioWith({ exchange: { strategy: signs, untrusted: true } }), 'is not a setting of the strategy signs'],
   [() => scenarioWith({ compression: { pruner: wrongPruner, parameters: { mistak: 1 } } }), 'did you mean mistake?'],
   [() => scenarioWith({ compression: { pruner: wrongPruner, parameters: { mistake: 99 } } }), 'from 0 to 12'],
 ])('a wrong definition is refused (%#)', (define, expected) => {
