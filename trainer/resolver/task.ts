@@ -8,8 +8,8 @@ import { openData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 
 /**
- * The manifest's `task` section. It is omitted for plain classification on a classification-only data set, which keeps
- * manifest digests stable. Throws any error from opening the data.
+ * The manifest's `task` section. It is omitted for plain classification on a classification-only data set.
+ * Throws any error from opening the data.
  */
 export async function taskOfRun({ task, seed }: Scenario, data: DataSpec): Promise<Pick<Manifest, 'task'>> {
   const { name, labelSmoothing, classWeights } = task;
