@@ -1,4 +1,4 @@
-import { pythonShuffle } from './python-shuffle.ts';
+import { seededRandom } from '../../src/support/random.ts';
 
 /** One peer's share of an array. Each iteration is an epoch, with a new order and a new share. */
 export interface Share<T> extends Iterable<T> {
@@ -10,14 +10,14 @@ export interface ShardOf {
   readonly peers: number;
 }
 
-/** All peers shuffle alike, also those in Python, and take every `peers`th item. */
+/** All peers shuffle alike, and take every `peers`th item. */
 export function splitArray<T>(items: ArrayLike<T>, { shard, peers }: ShardOf, seed: number): Share<T> {
   let epoch = 0;
   return {
     length: Math.max(0, Math.ceil((items.length - shard) / peers)),
     *[Symbol.iterator]() {
       const order = Uint32Array.from({ length: items.length }, (_, index) => index);
-      pythonShuffle(order, `${seed}/${epoch++}`);
+      seededRandom(seed).fork(epoch++).shuffle(order);
       for (let position = shard; position < order.length; position += peers) yield items[order[position]!]!;
     },
   };

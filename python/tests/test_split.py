@@ -119,12 +119,6 @@ def test_shares_are_disjoint_complete_and_change_with_the_epoch(kind):
     assert all(set(first) != set(second) for first, second in zip(*epochs, strict=True))
 
 
-def test_a_list_is_split_as_in_typescript():
-    """test/api/split.test.ts expects the same shares."""
-    share = split(list(range(20)), 1, 3, seed=7)
-    assert [list(share), list(share)] == [[7, 19, 8, 16, 9, 5, 11], [14, 2, 16, 12, 7, 6, 1]]
-
-
 @pytest.mark.parametrize("kind", ["list", "loader", "shuffled loader", "custom sampler", "accelerate"])
 def test_a_share_has_its_stated_length_in_every_epoch(kind):
     for shard in range(3):

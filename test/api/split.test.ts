@@ -34,9 +34,3 @@ test('the share of an array has its stated length', () => {
     [16, 16],
   ]);
 });
-
-test('an array is split as in python/tests/test_split.py', () => {
-  const share = splitArray(items.slice(0, 20), places[1]!, 7);
-  expect([...share]).toEqual([7, 19, 8, 16, 9, 5, 11]);
-  expect([...share]).toEqual([14, 2, 16, 12, 7, 6, 1]);
-});
