@@ -4,11 +4,11 @@ import { join, relative } from 'node:path';
 import { join as joinWords, quote } from 'shlex';
 import { interruptedEarly } from '../../loop/script/script-run.ts';
 import { namesIn } from '../../runner/local/file-stamps.ts';
-import { withFolderLock } from '../../runner/local/folder-lock.ts';
 import { RunFolder } from '../../runner/local/run-folder.ts';
 import { reportLogs } from '../../runner/results/report-run.ts';
 import { INTERRUPTED } from '../../runner/results/workload.ts';
 import { type Collected, collect, isResumable } from '../../runner/ssh/collect.ts';
+import { withLaunchLock } from '../../runner/ssh/launch-record.ts';
 import { HOSTS_FOLDER, type LaunchedRun } from '../../runner/ssh/launched-run.ts';
 import { outputFileOf } from '../../runner/ssh/merged-logs.ts';
 import { formatList } from '../../src/support/format.ts';
@@ -27,7 +27,7 @@ export function recordedFailures({ folder }: LaunchedRun): string[] {
 export function concludeLaunch(run: LaunchedRun, json: boolean): Promise<Collected & { readonly status: number }> {
   run.notify = printNotice;
   // The launcher may be doing the same, if another command has stopped its run.
-  return withFolderLock(run.folder, async () => {
+  return withLaunchLock(run.folder, async () => {
     const collected = await collect(run);
     return { ...collected, status: await printOutcome(run, collected, json) };
   });

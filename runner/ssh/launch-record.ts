@@ -5,7 +5,7 @@ import * as z from 'zod';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { configError } from '../../src/support/errors.ts';
 import { namesIn, statsOf } from '../local/file-stamps.ts';
-import { isOtherProcess } from '../local/folder-lock.ts';
+import { withLock } from '../local/locks.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
 
 export const RECORD_FILE = 'launch.json';
@@ -80,6 +80,11 @@ export function journalOf({ id }: Pick<LaunchRecord, 'id'>): string {
   return `${id}.journal`;
 }
 
+/** Runs an action that writes a launch's results, once no other command does. */
+export function withLaunchLock<T>(folder: string, action: () => Promise<T>): Promise<T> {
+  return withLock(join(folder, '.lock'), action);
+}
+
 /** Creates `LAUNCHING_FILE`, and keeps it fresh until it is removed. */
 export function markLaunching(folder: string): void {
   const file = join(folder, LAUNCHING_FILE);
@@ -107,5 +112,13 @@ export function otherLauncher(folder: string): 'starting' | 'died' | null {
     return pid !== process.pid && existsSync(file) ? 'died' : null;
   } catch {
     return null;
+  }
+}
+
+function isOtherProcess(pid: number): boolean {
+  try {
+    return pid > 0 && pid !== process.pid && process.kill(pid, 0);
+  } catch {
+    return false;
   }
 }

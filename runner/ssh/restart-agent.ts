@@ -1,4 +1,5 @@
-import { withFolderLock } from '../local/folder-lock.ts';
+import { join } from 'node:path';
+import { withLock } from '../local/locks.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { restartScript } from './host-scripts.ts';
 import { journalOf, type LaunchRecord } from './launch-record.ts';
@@ -40,7 +41,7 @@ export async function restartAgent(run: Run, host: FollowedHost, reinstall?: Rei
     await reinstall(host);
   };
   // Another process may be following the same run.
-  await withFolderLock(run.folder, restart, `.restart-${run.hosts.indexOf(host)}`).catch((error) =>
+  await withLock(join(run.folder, `.restart-${run.hosts.indexOf(host)}`), restart).catch((error) =>
     run.notify(`cannot restart the agent on ${name} (${reasonOf(error)})`),
   );
   // A host that is still shutting down is followed until it returns.

@@ -1,9 +1,8 @@
 import { configError } from '../../src/support/errors.ts';
-import { withFolderLock } from '../local/folder-lock.ts';
 import { FILES } from './agent/protocol.ts';
 import { fetchResults } from './collect.ts';
 import type { FollowedHost } from './followed-host.ts';
-import { journalOf } from './launch-record.ts';
+import { journalOf, withLaunchLock } from './launch-record.ts';
 import type { LaunchedRun } from './launched-run.ts';
 import { reasonOf } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
@@ -47,7 +46,7 @@ export async function prepareResume(
   for (const host of lost) notify(`resuming without ${host.name}, which cannot be reached`);
   earlier.notify = notify;
   // A script's files stay on the host, and a later model replaces the trainer's, so a failure here loses nothing.
-  await withFolderLock(earlier.folder, () => fetchResults(earlier));
+  await withLaunchLock(earlier.folder, () => fetchResults(earlier));
   for (const { name, folder } of reached.filter(isDropped)) {
     await folder.release(journalOf(record), true);
     notify(`${folder.path} remains on ${name} until murmur clean removes it`);
