@@ -1,5 +1,12 @@
 import * as z from 'zod';
-import { cacheKeyOf, RunCache } from '../../runner/compare/run-cache.ts';
+import {
+  cacheKeyOf,
+  KEY_CHARACTERS,
+  RunCache,
+  type RunCacheInit,
+  type WantedRun,
+} from '../../runner/compare/run-cache.ts';
+import { Interrupted } from '../../runner/compare/tasks.ts';
 import { gpuShare } from '../../runner/local/gpu-assignment.ts';
 import { visibleGpus } from '../../runner/local/machine-shares.ts';
 import { createFreshFolder, RunFolder, safeName } from '../../runner/local/run-folder.ts';
@@ -18,12 +25,10 @@ const recordSchema = z.object({
   tookMs: z.number(),
 });
 
-export interface ScriptContext {
+export interface ScriptContext extends Omit<RunCacheInit, 'interrupt'> {
   readonly components: ScriptComponents;
   /** That of the comparison. */
   readonly folder: string;
-  /** See `RunCache`. */
-  readonly fresh: boolean;
 }
 
 export interface CachedScript extends ReportedScript, z.output<typeof recordSchema> {
@@ -32,72 +37,74 @@ export interface CachedScript extends ReportedScript, z.output<typeof recordSche
   readonly isReusable: boolean;
 }
 
-/** Runs a script, unless that has been done. A target does not end its run, so one run serves all targets. */
-export async function cachedScript(
-  { components, folder, fresh }: ScriptContext,
-  scenario: ScriptScenario,
-  label: string,
-): Promise<CachedScript> {
+/**
+ * Runs a script, unless that has been done. A target does not end its run, so one run serves all targets. Throws
+ * `Interrupted`.
+ */
+export function cachedScript(context: ScriptContext, scenario: ScriptScenario, label: string): Promise<CachedScript> {
+  const { components, folder } = context;
   const { target, simulation, mode } = scenario;
-  const cache = new RunCache(folder, recordSchema, fresh);
-  const inputs = new ScriptInputs(scenario.command, folder);
-  const isReusable = inputs.fingerprint !== null;
-  const keyOf = () =>
-    cacheKeyOf(
-      { ...scenario, target: null, simulation: { ...simulation, timeoutSeconds: null }, gpus: gpusPerCopy(components) },
-      inputs.fingerprint,
-    );
-  const found = isReusable ? await cache.find(keyOf()) : null;
-  if (found !== null) {
-    const copies = found.record.copies.map((copy) => ({ ...copy, exit: { code: 0, signal: null } }));
-    const setup = mode === 'simulated' && { simulation: setupOf(scenario, Number(simulation.step.ms)) };
-    return {
-      ...found.record,
-      ...(await reportScript({ folder: RunFolder.open(found.folder), copies, ...setup }, target)),
-      isReused: true,
-      isReusable,
-    };
-  }
-  components.output.stdout.write(`running ${label}\n`);
-  const startMs = systemClock.nowMs();
-  const ran = await runScript(
-    { ...components, output: NO_OUTPUT },
-    scenario,
-    folder,
-    safeName(label.replaceAll(/[ ,]+/g, '-')),
-  ).finally(() => inputs.recordOutputs());
-  components.signal.throwIfAborted();
-  const reported = await reportScript(ran, target);
-  if (ran.failure !== undefined || ran.copies.some(({ exit }) => exit?.code !== 0))
-    throw new MurmurError({
-      code: 'PEER_FAILED',
-      peer: label,
-      problem: reported.problem!,
-      hint: 'the same command resumes the comparison',
-    });
-  const tookMs = systemClock.nowMs() - startMs;
-  const record = recordSchema.parse({ learningRates: [], ...ran, hasOutputs: inputs.hasOutputs, tookMs });
-  if (ran.folder.missing === null && !inputs.haveChanged) await cache.save(keyOf(), ran.folder.path, record);
-  return { ...record, ...reported, isReused: false, isReusable };
+  const settings = { ...scenario, target: null, simulation: { ...simulation, timeoutSeconds: null } };
+  return findOrMake(context, recordSchema, settings, (inputs) => ({
+    async reuse({ folder, record }) {
+      const copies = record.copies.map((copy) => ({ ...copy, exit: { code: 0, signal: null } }));
+      const setup = mode === 'simulated' && { simulation: setupOf(scenario, Number(simulation.step.ms)) };
+      const reported = await reportScript({ folder: RunFolder.open(folder), copies, ...setup }, target);
+      return { ...record, ...reported, isReused: true, isReusable: true };
+    },
+    async make(save): Promise<CachedScript> {
+      components.output.stdout.write(`running ${label}\n`);
+      const startMs = systemClock.nowMs();
+      const name = safeName(label.replaceAll(/[ ,]+/g, '-'));
+      const ran = await inputs().watch(() => runScript({ ...components, output: NO_OUTPUT }, scenario, folder, name));
+      components.signal.throwIfAborted();
+      const reported = await reportScript(ran, target);
+      if (ran.failure !== undefined || ran.copies.some(({ exit }) => exit?.code !== 0))
+        throw new MurmurError({
+          code: 'PEER_FAILED',
+          peer: label,
+          problem: reported.problem!,
+          hint: 'the same command resumes the comparison',
+        });
+      const { hasOutputs, haveChanged, fingerprint } = inputs();
+      const tookMs = systemClock.nowMs() - startMs;
+      const record = recordSchema.parse({ learningRates: [], ...ran, hasOutputs, tookMs });
+      if (ran.folder.missing === null && !haveChanged) await save({ folder: ran.folder.path, record });
+      return { ...record, ...reported, isReused: false, isReusable: fingerprint !== null };
+    },
+  }));
 }
 
 /** Like `stepMsOf`. A measured time is cached too, because no run could be reused with another one. */
-export async function cachedStepMs(
-  { components, folder, fresh }: ScriptContext,
-  scenario: ScriptScenario,
-): Promise<number> {
+export async function cachedStepMs(context: ScriptContext, scenario: ScriptScenario): Promise<number> {
   if (scenario.simulation.step.ms !== 'measured') return scenario.simulation.step.ms;
-  const cache = new RunCache(folder, z.object({ ms: z.number().gt(0) }), fresh);
-  const inputs = new ScriptInputs(scenario.command, folder);
-  const keyOf = () => cacheKeyOf([scenario.command, gpusPerCopy(components)], inputs.fingerprint);
-  const found = inputs.fingerprint === null ? null : await cache.find(keyOf());
-  if (found !== null) return found.record.ms;
-  const timing = await createFreshFolder(folder, 'timing');
-  const ms = await stepMsOf({ ...components, output: NO_OUTPUT }, scenario, timing).finally(() =>
-    inputs.recordOutputs(),
-  );
-  await cache.save(keyOf(), timing, { ms });
-  return ms;
+  return findOrMake(context, z.object({ ms: z.number().gt(0) }), { command: scenario.command }, (inputs) => ({
+    reuse: async ({ record }) => record.ms,
+    async make(save) {
+      const folder = await createFreshFolder(context.folder, 'timing');
+      const ms = await inputs().watch(() => stepMsOf({ ...context.components, output: NO_OUTPUT }, scenario, folder));
+      await save({ folder, record: { ms } });
+      return ms;
+    },
+  }));
+}
+
+/** Adds a script's inputs to the key of its run. They are read once the run is locked, because they may change until then. */
+async function findOrMake<T extends object, Result>(
+  { components, folder, ...init }: ScriptContext,
+  schema: z.ZodType<T>,
+  settings: Pick<ScriptScenario, 'command'>,
+  runOf: (inputs: () => ScriptInputs) => Omit<WantedRun<T, Result>, 'key'>,
+): Promise<Result> {
+  let read: ScriptInputs | undefined;
+  const inputs = () => (read ??= new ScriptInputs(settings.command, folder));
+  const settingsKey = cacheKeyOf(settings, gpusPerCopy(components));
+  const key = () => (inputs().fingerprint === null ? null : cacheKeyOf(settingsKey, inputs().fingerprint));
+  const result = await new RunCache(folder, schema, { ...init, interrupt: components.signal })
+    .findOrMake(settingsKey.slice(0, KEY_CHARACTERS), { ...runOf(inputs), key })
+    .catch((error) => (components.signal.aborted ? null : Promise.reject(error)));
+  if (result === null) throw new Interrupted();
+  return result;
 }
 
 function gpusPerCopy({ gpuParts = 1 }: ScriptComponents): number {

@@ -1,19 +1,18 @@
 import { spawnSync } from 'node:child_process';
-import { fstatSync, readFileSync, writeFileSync } from 'node:fs';
+import { fstatSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
-import * as z from 'zod';
+import { basename, delimiter, dirname, isAbsolute, resolve } from 'node:path';
 import { fileStamps, namesIn, statsOf } from '../../runner/local/file-stamps.ts';
 import { localModules, MAX_SOURCE_BYTES } from '../../runner/local/local-modules.ts';
-import { jsonIn } from '../../runner/results/logs/read-log.ts';
+import { OUTPUTS_FOLDER, readOutputs, recordOutputs } from './script-outputs.ts';
 
 const SKIPPED_FOLDER = /^(\.git|node_modules|__pycache__|\.\w+_cache)$/;
 /** These mark an environment, a run and a comparison. */
-const SKIPPED_MARKS = ['pyvenv.cfg', 'conda-meta', 'events.jsonl', 'compare.json'];
+const SKIPPED_MARKS = ['pyvenv.cfg', 'conda-meta', 'events.jsonl', 'compare.json', OUTPUTS_FOLDER];
 const LOG_FILE = /\.(log|out|err|swp)$/;
 const CONFIG_FILE = /\.(ya?ml|toml|json|ini|cfg)$/;
-/** Variables that matter even if the script does not name them. */
-const VARIABLES = /^(MURMUR_|OMP_|CUDA_|PYTHON|KERAS_|XLA_)/;
+/** Variables that matter even if the script does not name them. Processes that share a comparison may use different GPUs. */
+const VARIABLES = /^(MURMUR_|OMP_|CUDA_(?!VISIBLE_DEVICES$)|PYTHON|KERAS_|XLA_)/;
 /** A path that leads out of the working folder, but not to a folder of the system as a whole. */
 const OUTSIDE_PATH = /^((\.\.|~|[A-Z]:)[/\\]\w|\/(?!(proc|sys|dev)\b|(tmp|usr|bin|lib|etc|var|run|home)\/?$)\w)/;
 const PYTHON_TIMEOUT_MS = 30_000;
@@ -30,8 +29,8 @@ export class ScriptInputs {
   readonly #environment: unknown;
   /** The files before the run, or null if there are too many. */
   readonly #stamps: Map<string, string> | null;
-  /** The files that runs have written. One counts as an input again once something else changes it. */
-  readonly #outputs: Record<string, string>;
+  /** Those that no run has written. An output counts as an input again once something else changes it. */
+  readonly #inputs: Map<string, string>;
 
   /** @param folder That of the comparison. */
   constructor(command: readonly string[], folder: string) {
@@ -50,37 +49,30 @@ export class ScriptInputs {
     const folders = ['.', ...this.#sources.map(dirname), ...(process.env['PYTHONPATH']?.split(delimiter) ?? [])];
     this.#paths = [...folders, ...args, ...literals].map((path) => path.replace(/^~/, homedir()));
     this.#environment = [Object.fromEntries(variables), packagesOf(command)];
-    this.#outputs = z.record(z.string(), z.string()).safeParse(jsonIn(smallText(this.#outputsFile))).data ?? {};
+    // The run of another process may start or end during the scan.
+    const earlier = readOutputs(this.#folder);
     this.#stamps = this.#scan();
+    const later = readOutputs(this.#folder);
+    const isInput = ([path, stamp]: [string, string]) =>
+      this.#sources.includes(path) || !(earlier(path, stamp) || later(path, stamp));
+    this.#inputs = new Map([...(this.#stamps ?? [])].filter(isInput));
   }
 
   /** A value that changes whenever an input does, or null if there are too many files to know. */
   get fingerprint(): unknown {
-    return (
-      this.#stamps && [
-        this.#environment,
-        Object.fromEntries([...this.#stamps].filter(([path, stamp]) => this.#outputs[path] !== stamp)),
-      ]
-    );
+    return this.#stamps && [this.#environment, Object.fromEntries(this.#inputs)];
   }
 
-  /** Call after a run, even a failed one. */
-  recordOutputs(): void {
-    const before = this.#stamps;
-    const after = before && this.#scan();
-    if (before === null || after === null) return;
-    const written = [...after].filter(([path, stamp]) => before.get(path) !== stamp && !this.#sources.includes(path));
-    for (const [path, stamp] of written) {
-      this.haveChanged ||= before.has(path) && before.get(path) !== this.#outputs[path];
-      this.#outputs[path] = stamp;
-      before.delete(path);
-    }
-    this.hasOutputs = written.length > 0;
-    if (this.hasOutputs && statsOf(this.#folder)) writeFileSync(this.#outputsFile, JSON.stringify(this.#outputs));
-  }
-
-  get #outputsFile(): string {
-    return join(this.#folder, 'outputs.json');
+  /** Makes a run, and records the files that it writes, even if it fails. */
+  watch<T>(run: () => Promise<T>): Promise<T> {
+    return recordOutputs(this.#folder, run, () => {
+      const written = [...((this.#stamps && this.#scan()) ?? [])].filter(
+        ([path, stamp]) => this.#stamps!.get(path) !== stamp && !this.#sources.includes(path),
+      );
+      for (const [path] of written) if (this.#inputs.delete(path)) this.haveChanged = true;
+      this.hasOutputs = written.length > 0;
+      return written;
+    });
   }
 
   #scan(): Map<string, string> | null {

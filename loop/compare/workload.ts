@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import pLimit from 'p-limit';
 import type { ComparedWorkload, GridOptions, TrialPlan } from '../../runner/compare/comparison.ts';
 import { ascending, orDefault } from '../../runner/compare/grid.ts';
 import { hasPlaceholder, LENGTH_PLACEHOLDER } from '../../runner/compare/lengths.ts';
@@ -72,12 +73,20 @@ export function scriptWorkload(
   const guess = text === undefined ? null : directionWarning(text);
   if (guess !== null) components.notify(`warning: ${guess}`);
   const folder = join(out, `compare-${safeName(runNameOf(scenario))}`);
-  const context = { components: { ...components, gpuParts: peers.at(-1)! }, folder, fresh };
   return {
     folder,
     plan,
     systems: steps.length * (1 + peers.length * orDefault(links).length),
-    async *settings(progress) {
+    // All runs of a turn are requested at once, so that this process can pass over those that another one is making.
+    ...(mode === 'simulated' && { jobs: 1 }),
+    async *settings(progress, failed) {
+      const signal = AbortSignal.any([components.signal, failed]);
+      const context = {
+        components: { ...components, signal, gpuParts: peers.at(-1)! },
+        folder,
+        fresh,
+        inTurn: pLimit(1),
+      };
       // Imported lazily, because the simulator loads the whole engine.
       const { cachedStepMs } = await import('./cached-run.ts');
       const { scriptSetting, withLength } = await import('./setting.ts');

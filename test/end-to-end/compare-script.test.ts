@@ -1,8 +1,9 @@
 /** @module-tag slow */
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
-import { expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { compare, run } from '../../api/index.ts';
-import { BuiltMurmur } from './built-murmur.ts';
+import { BuiltMurmur, until, wholeLines } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
 const entry = new URL('../../dist/api/swarm.js', import.meta.url).href;
@@ -46,13 +47,18 @@ async function project(files: Record<string, string>) {
   await mkdir(workplace.path(name));
   for (const [file, text] of Object.entries(files)) await workplace.write(`${name}/${file}`, text);
   const folder = workplace.path(name);
-  const compareWith = async (flags: string[], ...args: string[]) => {
+  const start = (flags: string[], ...args: string[]) => {
     const common = ['compare', '--peers=2', '--steps=300ms', '--target=loss=0.3', '--json'];
-    const ended = await new BuiltMurmur([...common, ...flags, '--', node, 'train.mjs', ...args], folder).ended;
+    const started = new BuiltMurmur([...common, ...flags, '--', node, 'train.mjs', ...args], folder);
+    onTestFinished(() => started.destroy());
+    return started;
+  };
+  const compareWith = async (flags: string[], ...args: string[]) => {
+    const ended = await start(flags, ...args).ended;
     expect(ended.stdout, ended.stderr).not.toBe('');
     return { ...JSON.parse(ended.stdout), reused: ended.stderr.match(/reused from/g)?.length ?? 0 };
   };
-  return Object.assign(compareWith, { folder: name });
+  return Object.assign(compareWith, { folder: name, start });
 }
 
 const compared = async (text: string, ...flags: string[]) => (await project({ 'train.mjs': text }))(flags);
@@ -66,6 +72,52 @@ test('a plain case gets a plain answer, and its runs are reused until an input c
   expect(await compareWith(['--target=loss=0.4'])).toMatchObject({ target: { value: 0.4 }, reused: 2 });
   await workplace.write(`${compareWith.folder}/rows.csv`, '2');
   expect(await compareWith([])).toMatchObject({ reused: 0 });
+});
+
+describe('two simultaneous commands', () => {
+  /** Each run saves a file and logs its size. It then waits for go-<size>.log. */
+  const gated = `if (step === 1 && swarm.shard === 0) {
+      fs.writeFileSync('checkpoint-' + process.pid, '');
+      fs.appendFileSync('starts.log', swarm.peers + '\\n');
+      while (!fs.existsSync('go-' + swarm.peers + '.log')) await new Promise((done) => setTimeout(done, 20));
+    }
+    await swarm.log({ loss: loss() })`;
+
+  /** Starts a second command while the first is in its first run, and returns once both are in a run. */
+  async function startBoth() {
+    const compareWith = await project({ 'train.mjs': script({ score: gated }) });
+    const log = workplace.path(`${compareWith.folder}/starts.log`);
+    const starts = () => (existsSync(log) ? wholeLines(readFileSync(log, 'utf8')).map(Number) : []);
+    const first = compareWith.start(['--seeds=1']);
+    await until(() => starts().length === 1);
+    const second = compareWith.start(['--seeds=1']);
+    await until(() => starts().length === 2);
+    const release = (peers: number) => workplace.write(`${compareWith.folder}/go-${peers}.log`, '');
+    return { compareWith, first, second, starts, release };
+  }
+  const madeBy = ({ stderr }: BuiltMurmur) => stderr.match(/^running .*/gm);
+
+  test('divide the runs, and give the same result', async () => {
+    const { first, second, starts, release } = await startBoth();
+    await Promise.all([release(1), release(2)]);
+    await Promise.all([first.ended, second.ended]);
+    expect([madeBy(first), madeBy(second)]).toEqual([['running one machine, seed 1'], ['running 2 peers, seed 1']]);
+    expect(starts()).toEqual([1, 2]);
+    expect(JSON.parse(first.stdout)).toMatchObject({ outcome: 'pays' });
+    expect(second.stdout).toBe(first.stdout);
+  });
+
+  test('take over the run of one that is killed', async () => {
+    const { compareWith, first, second, starts, release } = await startBoth();
+    await release(2);
+    await until(() => second.stderr.includes('(1 of 2'));
+    await first.destroy();
+    await release(1);
+    const result = JSON.parse((await second.ended).stdout);
+    expect(madeBy(second)).toEqual(['running 2 peers, seed 1', 'running one machine, seed 1']);
+    expect(await compareWith(['--seeds=1'])).toEqual({ ...result, outcome: 'pays', reused: 2 });
+    expect(starts()).toEqual([1, 2, 1]);
+  });
 });
 
 test('epochs that end at other times give no verdict, and the search of lengths settles it', async () => {

@@ -1,14 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { mkdir } from 'node:fs/promises';
-import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { completedText, type Progress, reachedText } from '../../runner/compare/progress.ts';
-import { cacheKeyOf, KEY_CHARACTERS, RunCache } from '../../runner/compare/run-cache.ts';
+import { cacheKeyOf, KEY_CHARACTERS, RunCache, type StoredRun } from '../../runner/compare/run-cache.ts';
 import { fileStamps } from '../../runner/local/file-stamps.ts';
-import { unwritableFolder } from '../../runner/local/run-folder.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
-import { FileLock, LOCK_POLL_MS } from '../../src/system/file-lock.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
 import { startFileOf } from '../resolver/start.ts';
@@ -31,7 +26,7 @@ export interface RunContext {
   /** The base folder for a relative `data.path`. */
   readonly working: string;
   readonly hosts: PeerHosts | null;
-  /** See `RunCache`. */
+  /** See `RunCacheInit`. */
   readonly fresh?: boolean;
 }
 
@@ -60,8 +55,7 @@ export async function cachedRun(context: RunContext, request: RunRequest): Promi
   }
 }
 
-/** Other processes may fill the same cache, so a run is locked while it is made. */
-async function findOrMake(
+function findOrMake(
   context: RunContext,
   request: RunRequest,
   run: PreparedRun,
@@ -70,46 +64,29 @@ async function findOrMake(
   const { components, progress, queue, fresh } = context;
   const { out, label, contestant } = request;
   const { manifest } = run;
-  const cache = new RunCache(out, comparedRunSchema, fresh);
+  const cache = new RunCache(out, comparedRunSchema, { fresh, interrupt: components.interrupt, inTurn: queue.inTurn });
   const cell = { run, out, name: `seed-${manifest.seed}-${key.slice(0, KEY_CHARACTERS)}` };
-  const lockFile = join(out, `${cell.name}.lock`);
-  const reuse = async () => {
-    const kept = await cache.find(key);
-    if (kept !== null) progress.report(label, resultText(kept.record, manifest), 'cached');
-    return kept && { ...kept.record, manifest, folder: kept.folder };
+  const report = ({ folder, record }: StoredRun<ComparedRun>, source: number | 'cached') => {
+    progress.report(label, resultText(record, manifest), source);
+    return { ...record, manifest, folder };
   };
-  const make = async () => {
-    const made = await measure(context, contestant, cell);
-    if (made === null) return null;
-    await cache.save(key, made.folder, made.record);
-    progress.report(label, resultText(made.record, manifest), made.record.tookMs);
-    return { ...made.record, manifest, folder: made.folder };
-  };
-  const reuseOrMake = async () => {
-    if (components.interrupt.aborted) return null;
-    const lock = await mkdir(out, { recursive: true })
-      .then(() => FileLock.tryAcquire(lockFile))
-      .catch((error) => Promise.reject(unwritableFolder(out, error)));
-    if (lock === null) return 'locked';
-    try {
-      return (await reuse()) ?? (await make());
-    } finally {
-      await lock.release();
-    }
-  };
-  for (;;) {
-    const result = (await reuse()) ?? (await queue.inTurn(reuseOrMake));
-    if (result !== 'locked') return result;
-    while (!components.interrupt.aborted && (await FileLock.holderOf(lockFile)) !== null)
-      await setTimeout(LOCK_POLL_MS);
-  }
+  return cache.findOrMake(cell.name, {
+    key: () => key,
+    reuse: async (stored) => report(stored, 'cached'),
+    async make(save) {
+      const made = await measure(context, contestant, cell);
+      if (made === null) return null;
+      await save(made);
+      return report(made, made.record.tookMs);
+    },
+  });
 }
 
 async function measure(
   { components, queue, hosts }: RunContext,
   contestant: Contestant,
   cell: Cell,
-): Promise<{ folder: string; record: ComparedRun } | null> {
+): Promise<StoredRun<ComparedRun> | null> {
   const { clock } = components;
   const fromMs = clock.nowMs();
   // Give the run its own signal, so that its listeners are released when it finishes.

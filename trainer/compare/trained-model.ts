@@ -1,6 +1,6 @@
 import { join, relative } from 'node:path';
 import * as z from 'zod';
-import { RunCache } from '../../runner/compare/run-cache.ts';
+import { KEY_CHARACTERS, RunCache, type StoredRun } from '../../runner/compare/run-cache.ts';
 import { withPlainWeights } from '../formats/interchange/plain-weights.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { openContainer } from '../machine/container-file.ts';
@@ -35,13 +35,23 @@ export async function trainedModel(
   scenario: Scenario,
   paths: ScenarioPaths,
 ): Promise<TrainedModel | null> {
-  const setting = keyOfRun(await prepareQuietly(scenario, paths.working), 'network');
-  const cache = new RunCache(paths.out, schema);
-  const kept = await cache.find(setting);
-  if (kept !== null) {
-    const { file, ...measures } = kept.record;
-    return { container: await openContainer(join(kept.folder, file)), ...measures };
-  }
+  const key = keyOfRun(await prepareQuietly(scenario, paths.working), 'network');
+  const cache = new RunCache(paths.out, schema, { interrupt: components.interrupt });
+  return cache.findOrMake(key.slice(0, KEY_CHARACTERS), {
+    key: () => key,
+    async reuse({ folder, record: { file, ...measures } }) {
+      return { container: await openContainer(join(folder, file)), ...measures };
+    },
+    make: (save) => train(components, scenario, paths, save),
+  });
+}
+
+async function train(
+  components: ScenarioComponents,
+  scenario: Scenario,
+  paths: ScenarioPaths,
+  save: (stored: StoredRun<z.output<typeof schema>>) => Promise<void>,
+): Promise<TrainedModel | null> {
   const { clock } = components;
   const fromMs = clock.nowMs();
   const { ending, summary, folder } = await runScenario(
@@ -61,7 +71,7 @@ export async function trainedModel(
     seconds: (clock.nowMs() - fromMs) / 1000,
     denseBytes: denseBytes!,
   };
-  await cache.save(setting, folder, { file: relative(folder, file!), ...measures });
+  await save({ folder, record: { file: relative(folder, file!), ...measures } });
   return { container, ...measures };
 }
 

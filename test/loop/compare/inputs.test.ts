@@ -47,24 +47,24 @@ test.each([
 test.each([
   ['TOY_RATE', true],
   ['TOY_OTHER', false],
+  ['CUDA_LAUNCH_BLOCKING', true],
+  ['CUDA_VISIBLE_DEVICES', false],
 ])('a change of the variable %s is noticed: %s', (name, isNoticed) => {
   const before = fingerprint();
   vi.stubEnv(name, '2');
   expect(fingerprint() !== before).toBe(isNoticed);
 });
 
-test('what a run saves is no input, until something else changes it', () => {
+test('what a run saves is no input, until something else changes it', async () => {
   const [before, run] = [fingerprint(), inputs()];
-  write('work/model.pt', 'weights');
-  run.recordOutputs();
+  await run.watch(async () => write('work/model.pt', 'weights'));
   expect([run.hasOutputs, run.haveChanged, fingerprint()]).toEqual([true, false, before]);
   write('work/model.pt');
   expect(fingerprint()).not.toBe(before);
 });
 
-test('an input that is edited during a run is noticed', () => {
+test('an input that is edited during a run is noticed', async () => {
   const run = inputs();
-  write('work/rows.csv');
-  run.recordOutputs();
+  await run.watch(async () => write('work/rows.csv'));
   expect(run.haveChanged).toBe(true);
 });
