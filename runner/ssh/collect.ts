@@ -12,7 +12,8 @@ import { reasonOf } from './remote-folder.ts';
 
 /** Decides which files of a host's folder are results, and where they belong on the launcher. */
 
-const OWN_FILE = /^([\da-f]{12}\.journal|events-\d+\.jsonl)$/;
+/** The launcher's files besides `FILES`. The folders of launches by version 0.2 have `latest`. */
+const OWN_FILE = /^([\da-f]{12}\.journal|events-\d+\.jsonl|latest)$/;
 /** What a program can create again. */
 const CACHE = /(^|\/)(__pycache__|node_modules)\//;
 const ENVIRONMENT = /^(.*\/)(pyvenv\.cfg|conda-meta\/history)$/;

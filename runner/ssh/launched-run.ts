@@ -110,7 +110,7 @@ export class LaunchedRun {
   /** Whether a host's agent has died in a run that is not over. */
   canRestart({ gone, ended, isGivenUp, ready }: FollowedHost): boolean {
     const hasDied = gone !== null && ended === null;
-    const isRestartable = !isGivenUp && ready?.maxRestarts !== undefined;
+    const isRestartable = !isGivenUp && ready !== null;
     return hasDied && isRestartable && this.hasTrained && !this.wasStopped && this.finishedShards.length === 0;
   }
 

@@ -24,7 +24,7 @@ export async function restartAgent(run: Run, host: FollowedHost, reinstall?: Rei
   };
   if (host.isDiskFull) return giveUp('its disk is full');
   // To attach is to ask for a restart.
-  const limit = Math.max(ready!.maxRestarts!, reinstall === undefined ? 1 : 0);
+  const limit = Math.max(ready!.maxRestarts, reinstall === undefined ? 1 : 0);
   if (host.restarts >= limit) return giveUp('--max-restarts is used up');
   run.notify(`the agent on ${name} is gone; restart ${host.restarts + 1} of ${limit}`);
   const restart = async () => {

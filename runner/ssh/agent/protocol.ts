@@ -35,11 +35,10 @@ export const FILES = {
   /** An upload, and one of its files until that is verified. */
   upload: 'upload',
   unverified: 'unverified',
-  /** What identifies the agent and the guards of its peers. Older versions also named the journal in `latest`. */
+  /** What identifies the agent and the guards of its peers. */
   pid: 'pid',
   boot: 'boot',
   guards: 'guards',
-  latest: 'latest',
   log: 'agent.log',
   /** The agent touches this file, for hosts that share the folder. */
   heartbeat: 'heartbeat',
@@ -116,9 +115,9 @@ const readySchema = z.object({
   lacksPackage: z.boolean(),
   /** The digest of the script and of each local module, by its path from the working folder. */
   sources: z.record(z.string(), z.string()),
-  /** These two are missing in the journals of older versions, whose agents cannot be restarted from their folders. */
-  maxRestarts: z.int().optional(),
-  copies: z.boolean().optional(),
+  /** Some stored journals lack these two. */
+  maxRestarts: z.int().default(0),
+  copies: z.boolean().default(false),
 });
 export type ReadyHost = z.output<typeof readySchema>;
 
