@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -74,6 +75,15 @@ export function latestLaunch(): string {
   const latest = ['.', ...runs.sort((a, b) => launchedAt(b) - launchedAt(a))].find(launchedAt);
   if (latest !== undefined) return latest;
   throw configError('run', 'there is no launch here or in runs', 'pass the folder that murmur launch has printed');
+}
+
+export function randomLaunchId(): string {
+  return randomBytes(6).toString('hex');
+}
+
+/** The index keeps folders apart if hosts share their home folder. See `HOST_FOLDER`. */
+export function hostFolderName(id: string, index: number): string {
+  return `murmuration-${id}-${index}`;
 }
 
 export function journalOf({ id }: Pick<LaunchRecord, 'id'>): string {

@@ -1,0 +1,169 @@
+import { readFile } from 'node:fs/promises';
+import { machine, type } from 'node:os';
+import { basename } from 'node:path';
+import { formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
+import { MurmurError } from '../../src/support/errors.ts';
+import { formatBytes } from '../../src/support/format.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
+import { OLDEST_NODE } from '../../src/version.ts';
+import { FILES, type Job } from './agent/protocol.ts';
+import type { FollowedHost } from './followed-host.ts';
+import { runStartScript, startScript } from './host-scripts.ts';
+import { journalOf, type LaunchRecord } from './launch-record.ts';
+import type { LaunchedRun } from './launched-run.ts';
+import type { LaunchedWorkload } from './launched-workload.ts';
+import { type PlacedHost, peerStarts } from './placement.ts';
+import { RemoteFolder, type UploadOptions } from './remote-folder.ts';
+import { RemoteHost } from './remote-host.ts';
+import { agentModule, packageArchive } from './uploads.ts';
+
+const PROGRESS_INTERVAL_MS = 5_000;
+/** What an earlier launch has left in a folder for its own agent. */
+const REMOVE_LEFTOVERS = `rm -f ${FILES.stop} ${FILES.dismissed} ${FILES.start} ${FILES.package};`;
+
+export interface HostSetupInit
+  extends Pick<LaunchRecord, 'id' | 'ssh' | 'timeoutSeconds' | 'state' | 'isResumed'>,
+    Pick<Job, 'port' | 'maxRestarts'> {
+  readonly workload: LaunchedWorkload;
+  readonly key: Uint8Array;
+  readonly relays: readonly string[];
+  readonly variables: Readonly<Record<string, string>>;
+  /** The archive of the working folder, if the hosts get one. */
+  readonly copy: Uint8Array | null;
+}
+
+type Files = Map<string, Uint8Array>;
+
+/** Uploads a launch's files to hosts over ssh, and starts their agents and peers. */
+export class HostSetup {
+  readonly #notify: (line: string) => void;
+  readonly #init: HostSetupInit;
+  readonly #sshAddresses = new Map<string, Promise<string[]>>();
+  #package: Uint8Array | undefined;
+
+  constructor(notify: (line: string) => void, init: HostSetupInit) {
+    this.#notify = notify;
+    this.#init = init;
+  }
+
+  /** Creates a host's folder with all but the secrets. */
+  install(
+    name: string,
+    path: string,
+    shards: readonly number[],
+    runFolder: string,
+    more: Files = new Map(),
+  ): Promise<RemoteFolder> {
+    const { workload, copy, ssh, timeoutSeconds } = this.#init;
+    const host = new RemoteHost(name, ssh, timeoutSeconds);
+    const job = this.#jobOf(name, shards);
+    const files: Files = new Map([...workload.files, ...more]);
+    if (copy !== null) files.set(FILES.copy, copy);
+    files.set(FILES.agent, agentModule());
+    files.set(FILES.name, Buffer.from(basename(runFolder)));
+    files.set(FILES.startScript, Buffer.from(startScript(job)));
+    files.set(FILES.job, jsonOf(job));
+    return RemoteFolder.create(host, path, files, { ...this.#showingProgress(host), afterward: REMOVE_LEFTOVERS });
+  }
+
+  /** Like `install`, for a folder that continues a host's journal. */
+  async installAgain(run: LaunchedRun, host: FollowedHost, name: string, path: string): Promise<RemoteFolder> {
+    const journal: Files = new Map([[journalOf(run.record), await readFile(host.mirror)]]);
+    return this.install(name, path, host.shards, run.folder, journal);
+  }
+
+  /** The secrets are sent last, so that a launch that is cut short leaves none without a record. */
+  async startAgent(folder: RemoteFolder, restarts: number): Promise<void> {
+    const { variables } = this.#init;
+    const { name } = folder.host;
+    const startWith = async (files: Files) => {
+      let platform = null as string | null;
+      await folder.upload(files, {
+        ...this.#showingProgress(folder.host),
+        afterward: runStartScript(restarts),
+        onFrame: ({ kind, payload }) => {
+          if (kind === 'platform') platform = payload;
+        },
+      });
+      return platform;
+    };
+    const secrets: Files = new Map([[FILES.key, Buffer.from(formatSharedKey(this.#init.key))]]);
+    const platform = await startWith(secrets.set(FILES.variables, jsonOf(variables)));
+    if (platform === null) return;
+    if (platform === `${type()} ${machine()}`) {
+      this.#notify(`found no Node.js ${OLDEST_NODE} or later on ${name}; sending this machine's`);
+      if ((await startWith(new Map([[FILES.node, await readFile(process.execPath)]]))) === null) return;
+    }
+    throw new MurmurError({
+      code: 'PEER_FAILED',
+      peer: `on ${name}`,
+      problem: `has no Node.js ${OLDEST_NODE} or later`,
+      hint: 'put it on the PATH of ssh commands, or link it as ~/.local/bin/node',
+    });
+  }
+
+  /** Starts another agent, and follows its journal until it is ready or has failed. */
+  async restartAgent(host: FollowedHost): Promise<void> {
+    const { agents } = host;
+    await this.startAgent(host.folder, agents);
+    host.gone = host.lost = null;
+    while (host.agents === agents && !host.isOver && host.lost === null) await host.connect(false);
+  }
+
+  /** Sends the commands of a host's peers, for which its agent waits. All hosts must be ready. */
+  async startPeers(run: LaunchedRun, host: FollowedHost): Promise<void> {
+    const files: Files = new Map();
+    if (host.ready!.lacksPackage) {
+      this.#package ??= packageArchive();
+      this.#notify(`installing this version of murmur on ${host.name} (${formatBytes(this.#package.length)})`);
+      files.set(FILES.package, this.#package);
+    }
+    const sshAddresses = await Promise.all(run.hosts.map((each) => this.#sshAddressesOf(each)));
+    const hosts = run.hosts.map(
+      ({ name, folder, shards, ready }, index): PlacedHost => ({
+        name,
+        folder: folder.path,
+        shards,
+        ready: ready!,
+        sshAddresses: sshAddresses[index]!,
+      }),
+    );
+    files.set(FILES.start, jsonOf(peerStarts(this.#init.workload, hosts[run.hosts.indexOf(host)]!, hosts, this.#init)));
+    await host.folder.upload(files, this.#showingProgress(host.folder.host));
+  }
+
+  #sshAddressesOf({ name, folder }: FollowedHost): Promise<string[]> {
+    if (!this.#sshAddresses.has(name)) this.#sshAddresses.set(name, folder.host.sshAddresses());
+    return this.#sshAddresses.get(name)!;
+  }
+
+  #jobOf(host: string, shards: readonly number[]): Job {
+    const { workload, port, copy, maxRestarts, timeoutSeconds } = this.#init;
+    return {
+      host,
+      journal: journalOf(this.#init),
+      program: workload.program,
+      inputs: workload.inputsOf(shards),
+      shards,
+      port,
+      copies: copy !== null,
+      maxRestarts,
+      timeoutSeconds,
+    };
+  }
+
+  #showingProgress({ name }: RemoteHost): UploadOptions {
+    let reportedMs = systemClock.nowMs();
+    return {
+      onProgress: (bytes, total) => {
+        if (systemClock.nowMs() - reportedMs < PROGRESS_INTERVAL_MS) return;
+        reportedMs = systemClock.nowMs();
+        this.#notify(`sent ${formatBytes(bytes)} of ${formatBytes(total)} to ${name}`);
+      },
+    };
+  }
+}
+
+function jsonOf(value: unknown): Uint8Array {
+  return Buffer.from(JSON.stringify(value));
+}
