@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -5,7 +6,7 @@ import * as z from 'zod';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { configError } from '../../src/support/errors.ts';
 import { namesIn, statsOf } from '../local/file-stamps.ts';
-import { isOtherProcess } from '../local/folder-lock.ts';
+import { withLock } from '../local/locks.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
 
 export const RECORD_FILE = 'launch.json';
@@ -76,8 +77,22 @@ export function latestLaunch(): string {
   throw configError('run', 'there is no launch here or in runs', 'pass the folder that murmur launch has printed');
 }
 
+export function randomLaunchId(): string {
+  return randomBytes(6).toString('hex');
+}
+
+/** The index keeps folders apart if hosts share their home folder. See `HOST_FOLDER`. */
+export function hostFolderName(id: string, index: number): string {
+  return `murmuration-${id}-${index}`;
+}
+
 export function journalOf({ id }: Pick<LaunchRecord, 'id'>): string {
   return `${id}.journal`;
+}
+
+/** Runs an action that writes a launch's results, once no other command does. */
+export function withLaunchLock<T>(folder: string, action: () => Promise<T>): Promise<T> {
+  return withLock(join(folder, '.lock'), action);
 }
 
 /** Creates `LAUNCHING_FILE`, and keeps it fresh until it is removed. */
@@ -107,5 +122,13 @@ export function otherLauncher(folder: string): 'starting' | 'died' | null {
     return pid !== process.pid && existsSync(file) ? 'died' : null;
   } catch {
     return null;
+  }
+}
+
+function isOtherProcess(pid: number): boolean {
+  try {
+    return pid > 0 && pid !== process.pid && process.kill(pid, 0);
+  } catch {
+    return false;
   }
 }

@@ -1,4 +1,5 @@
-import { withFolderLock } from '../local/folder-lock.ts';
+import { join } from 'node:path';
+import { withLock } from '../local/locks.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { restartScript } from './host-scripts.ts';
 import { journalOf, type LaunchRecord } from './launch-record.ts';
@@ -23,7 +24,7 @@ export async function restartAgent(run: Run, host: FollowedHost, reinstall?: Rei
   };
   if (host.isDiskFull) return giveUp('its disk is full');
   // To attach is to ask for a restart.
-  const limit = Math.max(ready!.maxRestarts!, reinstall === undefined ? 1 : 0);
+  const limit = Math.max(ready!.maxRestarts, reinstall === undefined ? 1 : 0);
   if (host.restarts >= limit) return giveUp('--max-restarts is used up');
   run.notify(`the agent on ${name} is gone; restart ${host.restarts + 1} of ${limit}`);
   const restart = async () => {
@@ -40,7 +41,7 @@ export async function restartAgent(run: Run, host: FollowedHost, reinstall?: Rei
     await reinstall(host);
   };
   // Another process may be following the same run.
-  await withFolderLock(run.folder, restart, `.restart-${run.hosts.indexOf(host)}`).catch((error) =>
+  await withLock(join(run.folder, `.restart-${run.hosts.indexOf(host)}`), restart).catch((error) =>
     run.notify(`cannot restart the agent on ${name} (${reasonOf(error)})`),
   );
   // A host that is still shutting down is followed until it returns.
