@@ -38,7 +38,7 @@ const isolated = [
   'test/trainer/run/run-scenario.test.ts',
   'test/simulation/planted-bugs/*.test.ts',
   'test/src/kernels/{elementwise,float-vectors}.test.ts',
-  'test/trainer/compute/{backend*,device-*,kernel-set,native-*,tensorflow/*,wasm/wasm-kernels,webgpu/*}.test.ts',
+  'test/trainer/compute/{backend*,device-*,kernel-set,tensorflow/*,wasm/wasm-kernels,webgpu/*}.test.ts',
   'test/trainer/learner/*device*.test.ts',
 ];
 

@@ -17,16 +17,13 @@ const instructionSets: Readonly<Record<string, { lanes: number; rows: number; fl
   plain: { lanes: 4, rows: 6, flags: [] },
 };
 
-/**
- * The translation units and their extra flags. GCC would not fuse the multiply-adds of the smallest tiles in `addon`, so
- * results would depend on the thread count. The flags of `loops` make it round exactly as JavaScript does.
- */
-const units = { addon: ['--param=avoid-fma-max-bits=0'], loops: ['-ffp-contract=off', '-fno-trapping-math'] };
+/** GCC would not fuse the multiply-adds of the smallest tiles, so results would depend on the thread count. */
+const ALWAYS_FUSE = '--param=avoid-fma-max-bits=0';
 
 /** Whether the compiled kernels exist and are at least as new as their sources. */
 export async function hasNativeKernels(folder: string): Promise<boolean> {
   const changed = async (name: string) => (await stat(join(folder, name)).catch(() => null))?.mtimeMs ?? 0;
-  const names = ['kernels', 'tiled-convolution', 'threads', 'vectors', 'loops', 'addon', 'module'];
+  const names = ['kernels', 'tiled-convolution', 'threads', 'vectors', 'addon', 'module'];
   const sources = await Promise.all(names.map((name) => changed(`${name}.cc`)));
   return (await changed(nativeKernelsFile())) >= Math.max(...sources);
 }
@@ -59,14 +56,12 @@ export async function buildNativeKernels(folder: string, env: NodeJS.ProcessEnv,
   const compile = (...args: string[]) => runTool(tool, [...shared, ...args], folder, signal);
   try {
     const names = process.arch === 'x64' ? Object.keys(instructionSets) : ['plain'];
-    const compiled = names.flatMap((name) => {
+    const compiled = names.map(async (name) => {
       const { lanes, rows, flags } = instructionSets[name]!;
       const settings = [`-DKERNEL_SET=${name}`, `-DLANES=${lanes}`, `-DTILE_ROWS=${rows}`];
-      return Object.entries(units).map(async ([unit, own]) => {
-        const object = join(draft, `${unit}-${name}.o`);
-        await compile(...flags, ...own, ...settings, '-c', `${unit}.cc`, '-o', object);
-        return object;
-      });
+      const object = join(draft, `${name}.o`);
+      await compile(...flags, ALWAYS_FUSE, ...settings, '-c', 'addon.cc', '-o', object);
+      return object;
     });
     const objects = await Promise.all(compiled);
     const whole = join(draft, 'whole.node');

@@ -46,6 +46,11 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(subtractRows, A(0), A(1), A(2), A(3), A(4), A(5), I(6), I(7)) \
   PROCEDURE(maskRows, A(0), A(1), I(2), I(3)) \
   PROCEDURE(combineRows, A(0), A(1), A(2), A(3), A(4), I(5), I(6)) \
+  PROCEDURE(addColumnSquares, A(0), A(1), I(2), I(3)) \
+  PROCEDURE(addScaledColumns, A(0), A(1), A(2), I(3), I(4)) \
+  PROCEDURE(addOuterProducts, A(0), A(1), I(2), I(3)) \
+  PROCEDURE(copyAt, A(0), A(1), A(2), I(3), I(4), I(5)) \
+  PROCEDURE(writeNearest, A(0), A(1), A(2), A(3), A(4), I(5), I(6), I(7), I(8)) \
   PROCEDURE(nextWeights, A(0), A(1), A(2), A(3), A(4), A(5), A(6), I(7), I(8), I(9), F(10), I(11)) \
   PROCEDURE(countBins, A(0), A(1), I(2), I(3), I(4), I(5)) \
   PROCEDURE(adviseHugePages, A(0), I(1)) \
@@ -61,6 +66,8 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(divide, A(0), I(1), F(2)) \
   PROCEDURE(fadeAndAdd, A(0), A(1), I(2), F(3), F(4)) \
   PROCEDURE(addWhereNonzero, A(0), A(1), I(2), F(3)) \
+  PROCEDURE(addSigns, A(0), A(1), I(2), F(3)) \
+  PROCEDURE(averageSquares, A(0), A(1), I(2), F(3)) \
   PROCEDURE(momentumStep, A(0), A(1), A(2), I(3), F(4), F(5)) \
   PROCEDURE(adamStep, A(0), A(1), A(2), A(3), A(4), I(5), F(6), F(7), F(8), F(9), F(10), F(11), F(12)) \
   PROCEDURE(addScaled, A(0), A(1), I(2), F(3)) \

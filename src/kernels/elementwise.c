@@ -42,7 +42,7 @@ void KERNEL(writeFixedPoint)(int* into, const float* entries, int count, double 
   }
 }
 
-// These five use double precision too. See trainer/optimizers/steps.ts for the last two.
+// These seven use double precision too. See trainer/optimizers/steps.ts for the last two.
 void KERNEL(divide)(float* values, int count, double divisor) { EACH(i) values[i] /= divisor; }
 
 void KERNEL(fadeAndAdd)(float* into, const float* values, int count, double retention, double factor) {
@@ -51,6 +51,14 @@ void KERNEL(fadeAndAdd)(float* into, const float* values, int count, double rete
 
 void KERNEL(addWhereNonzero)(float* into, const float* values, int count, double divisor) {
   EACH(i) into[i] = into[i] != 0 ? into[i] + values[i] / divisor : into[i];
+}
+
+void KERNEL(addSigns)(float* into, const float* values, int count, double factor) {
+  EACH(i) into[i] += factor * (values[i] > 0 ? 1 : values[i] < 0 ? -1 : values[i]);
+}
+
+void KERNEL(averageSquares)(float* means, const float* values, int count, double weight) {
+  EACH(i) means[i] += weight * ((double)values[i] * values[i] - means[i]);
 }
 
 void KERNEL(momentumStep)(float* into, float* velocity, const float* gradient, int count, double momentum, double rate) {

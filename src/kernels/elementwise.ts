@@ -36,6 +36,16 @@ export function addWhereNonzero(into: Float32Array, values: Float32Array, diviso
   zip('addWhereNonzero', into, values, divisor);
 }
 
+/** Computes `into += factor * sign(values)`. */
+export function addSigns(into: Float32Array, values: Float32Array, factor: number): void {
+  zip('addSigns', into, values, factor);
+}
+
+/** Updates a moving average of squares: `means += weight * (values ** 2 - means)`. */
+export function averageSquares(means: Float32Array, values: Float32Array, weight: number): void {
+  zip('averageSquares', means, values, weight);
+}
+
 /** The strips have one length in all builds, so that the sum is rounded alike. */
 const SUMMED_ENTRIES = 2 ** 15;
 

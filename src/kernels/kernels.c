@@ -5,4 +5,5 @@
 #include "elementwise.c"
 #include "matrices.c"
 #include "int16-matmul.c"
+#include "unpruned.c"
 #include "vectors.c"

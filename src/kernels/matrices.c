@@ -177,3 +177,29 @@ void KERNEL(maskRows)(float* a, const float* mask, int rows, int columns) {
     for (i = 0; i < columns; i++) a[i] *= factor;
   }
 }
+
+// These three use double precision, as JavaScript would.
+void KERNEL(addColumnSquares)(double* sums, const float* matrix, int rows, int columns) {
+  for (int row = 0; row < rows; row++, matrix += columns)
+    for (int i = 0; i < columns; i++) sums[i] += (double)matrix[i] * matrix[i];
+}
+
+void KERNEL(addScaledColumns)(float* into, const float* matrix, const double* factors, int rows, int columns) {
+  for (int row = 0; row < rows; row++, into += columns, matrix += columns)
+    for (int i = 0; i < columns; i++) into[i] += factors[i] * matrix[i];
+}
+
+// A row of `sums` stays in the cache while this many rows of the matrix are added to it.
+#define OUTER_ROWS 16
+
+void KERNEL(addOuterProducts)(double* sums, const float* matrix, int rows, int columns) {
+  for (; rows > 0; rows -= OUTER_ROWS, matrix += OUTER_ROWS * columns) {
+    for (int i = 0; i < columns; i++) {
+      double* sum = sums + i * columns;
+      for (const float* row = matrix; row < matrix + smaller(OUTER_ROWS, rows) * columns; row += columns) {
+        const double value = row[i];
+        if (value != 0) for (int j = 0; j <= i; j++) sum[j] += value * row[j];
+      }
+    }
+  }
+}

@@ -1,4 +1,4 @@
-import { allocate, run, sliceOf, stripEntries, withWorkspace } from './workspace.ts';
+import { allocate, run, sliceOf, stripEntries, withWorkspace, wordsOf } from './workspace.ts';
 
 /** Bounds on the constants of matrices.c and int16-matmul.c. */
 const TILE_ROWS = 4;
@@ -129,6 +129,34 @@ export function maskRows(matrix: Matrix, mask: Matrix): void {
   forEachStrip(mask.rows, mask.columns, (rows, of) => {
     run('maskRows', [of(matrix.values)], [of(mask.values)], rows, mask.columns);
   });
+}
+
+/** Returns the sum of the squares in each column. */
+export function columnSquares(matrix: Float32Array, columns: number): Float64Array {
+  const sums = new Float64Array(columns);
+  forEachStrip(matrix.length / columns, columns, (rows, of) => {
+    run('addColumnSquares', [wordsOf(sums)], [of(matrix)], rows, columns);
+  });
+  return sums;
+}
+
+/** Adds each column of a matrix, multiplied by its factor, to that column of `into`. */
+export function addScaledColumns(into: Float32Array, matrix: Float32Array, factors: Float64Array): void {
+  forEachStrip(matrix.length / factors.length, factors.length, (rows, of) => {
+    run('addScaledColumns', [of(into)], [of(matrix), wordsOf(factors)], rows, factors.length);
+  });
+}
+
+/** WebAssembly copies all sums in each call, which takes as long as adding a few rows. */
+const OUTER_ROWS_PER_CALL = 512;
+
+/** Adds the outer product of each row with itself to the lower triangle of `sums`, which has to fit in the workspace. */
+export function addOuterProducts(sums: Float64Array, matrix: Float32Array, columns: number): void {
+  const words = sliceOf(wordsOf(sums), 0, 2 * columns ** 2);
+  for (let low = 0; low < matrix.length; low += OUTER_ROWS_PER_CALL * columns) {
+    const strip = matrix.subarray(low, low + OUTER_ROWS_PER_CALL * columns);
+    run('addOuterProducts', [words], [strip], strip.length / columns, columns);
+  }
 }
 
 /** Visits a few rows at a time. `of` returns those rows of an array. */

@@ -93,6 +93,11 @@ export function sliceOf<T extends Vector>(vector: T, low: number, high: number):
   return vector.subarray(low, high) as T;
 }
 
+/** Returns a view of doubles that `run` accepts. */
+export function wordsOf({ buffer, byteOffset, length }: Float64Array): Int32Array {
+  return new Int32Array(buffer, byteOffset, 2 * length);
+}
+
 /** Asks the system to back a long vector with huge pages. Call it before the vector is first written. */
 export function adviseHugePages(vector: Vector): void {
   if (vector.byteLength >= MIN_HUGE_BYTES && isNative()) run('adviseHugePages', [], [vector], vector.byteLength);

@@ -1,7 +1,8 @@
 import type * as tfjs from '@tensorflow/tfjs-core';
 import type { Layout, TensorSlot } from '../../src/config/variable-layout.ts';
+import { addSigns } from '../../src/kernels/elementwise.ts';
+import { addScaledColumns, columnSquares } from '../../src/kernels/matrices.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
-import { nativeLoop } from '../compute/native-loop.ts';
 
 /** A sparsity penalty that pulls weights toward zero during training, so that they can be pruned. */
 export interface Regularizer {
@@ -27,10 +28,6 @@ const l1: Regularizer = {
   },
   gradientOn: ({ mul, sign }, weights, factor) => mul(sign(weights), factor),
 };
-
-const addSigns = nativeLoop('addSigns', (into: Float32Array, weights: Float32Array, factor: number): void => {
-  for (let i = 0; i < into.length; i++) into[i]! += factor * Math.sign(weights[i]!);
-});
 
 /**
  * The Hoyer-Square penalty, (L1 norm / L2 norm)^2, which pushes small weights toward zero and large ones away from it
@@ -65,9 +62,8 @@ const groupLasso: Regularizer = {
   name: 'group-lasso',
   addGradient(gradient, weights, { offset, size, shape }, factor) {
     const columns = shape.at(-1)!;
-    const squares = new Float64Array(columns);
     const kernel = weights.subarray(offset, offset + size);
-    addColumnSquares(squares, kernel);
+    const squares = columnSquares(kernel, columns);
     // Scale by the square root of the group size, so that a filter of equal weights gets the same gradient as with L1.
     const pulls = squares.map((sum) => (sum === 0 ? 0 : factor * Math.sqrt(size / columns / sum)));
     addScaledColumns(gradient.subarray(offset, offset + size), kernel, pulls);
@@ -78,17 +74,6 @@ const groupLasso: Regularizer = {
     return reshape(mul(matrix, pulls), weights.shape);
   },
 };
-
-const addColumnSquares = nativeLoop('addColumnSquares', (into: Float64Array, matrix: Float32Array): void => {
-  for (let i = 0; i < matrix.length; i++) into[i % into.length]! += matrix[i]! ** 2;
-});
-
-const addScaledColumns = nativeLoop(
-  'addScaledColumns',
-  (into: Float32Array, matrix: Float32Array, factors: Float64Array): void => {
-    for (let i = 0; i < into.length; i++) into[i]! += factors[i % factors.length]! * matrix[i]!;
-  },
-);
 
 /** All regularizers, keyed by their `compression.regularizer` name. */
 export const regularizers = new Map<string, Regularizer>(

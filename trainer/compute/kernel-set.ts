@@ -1,10 +1,11 @@
+import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { findBackend } from '@tensorflow/tfjs-core';
 import { type NativeVectors, useNativeVectors } from '../../src/kernels/float-vectors.ts';
 import { isNative, run } from '../../src/kernels/workspace.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
-import { loadAddon } from './native-loop.ts';
+import { nativeKernelsFile } from './tensorflow/native-builds.ts';
 import { WASM, type WasmBackend } from './wasm/wasm-backend.ts';
 
 /** The exports of `kernels/kernels.cc`. Pointer arguments are addresses in the `wasm` backend's heap, or 0 for null. */
@@ -119,9 +120,18 @@ type Arguments = [
 type NativeKernels = Record<KernelName, (memory: ArrayBuffer, ...given: number[]) => void> &
   NativeVectors & { useThreads(count: number): void };
 
+function loadAddon(): NativeKernels {
+  try {
+    return createRequire(import.meta.url)(`./kernels/${nativeKernelsFile()}`);
+  } catch (error) {
+    const message = 'the native kernels are not compiled for this machine; run: murmur setup kernels';
+    throw new Error(message, { cause: error });
+  }
+}
+
 function native(): KernelSet {
   const { wasm } = findBackend(WASM) as unknown as WasmBackend;
-  const loaded = loadAddon() as NativeKernels;
+  const loaded = loadAddon();
   loaded.useThreads(threads);
   addon = loaded;
   vectors = loaded;

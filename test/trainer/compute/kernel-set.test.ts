@@ -10,6 +10,7 @@ import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-co
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
+import { needing } from '../../support/backends.ts';
 
 const folder = new URL('../../../trainer/compute/kernels/', import.meta.url);
 
@@ -39,10 +40,10 @@ it('the native kernels load if a compiler is installed, and otherwise the error 
 
 it.each(['lenet-300-100', 'lenet-5', 'resnet-8', 'gpt-char'])(
   'native gradients do not depend on the thread count and match the portable ones up to rounding: %s',
+  needing('native'),
   async (name) => {
     const { topology } = topologyOf(name);
-    const compute = await createCompute({ topology, backend: 'native' }).catch(() => null);
-    if (compute === null) return;
+    const compute = await createCompute({ topology, backend: 'native' });
     const { layout, inputShape, outputShape } = modelSpecOf(topology);
     const random = seededRandom(1);
     const parameters = initialParameters(layout, random);

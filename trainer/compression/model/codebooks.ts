@@ -8,7 +8,7 @@ import {
 import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
 import { hasWindows, SharedWindows } from '../../../src/compression/quantizers/shared-windows.ts';
 import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
-import { nativeLoop } from '../../compute/native-loop.ts';
+import { writeNearest } from '../../../src/kernels/unpruned.ts';
 
 /**
  * Small but sensitive tensors get at least `FINE_LEVELS` codebook values. These are biases, gains, embeddings, unpruned
@@ -121,14 +121,6 @@ export class Codebooks {
     return shared;
   }
 }
-
-/** Writes the nearest codebook value at each of `places`, which are flat-vector indices of a tensor at `offset`. */
-const writeNearest = nativeLoop(
-  'writeNearest',
-  (into: Float32Array, entries: Float32Array, codebook: Float32Array, places: Uint32Array, offset: number): void => {
-    for (const i of places) into[i - offset] = codebook[nearest(codebook, entries[i - offset]!)]!;
-  },
-);
 
 /** Returns a view of one tensor in the flat vector. */
 function entriesOf({ offset, size }: TensorSlot, parameters: Float32Array): Float32Array {

@@ -17,9 +17,9 @@ import {
 } from '../../../src/compression/schedule.ts';
 import type { Layout, TensorSlot } from '../../../src/config/variable-layout.ts';
 import type { UnprunedIndices } from '../../../src/kernels/float-vectors.ts';
+import { copyAt } from '../../../src/kernels/unpruned.ts';
 import type { MethodStates } from '../../../src/methods/method-states.ts';
 import type { StepCompression } from '../../compute/device/device-compression.ts';
-import { nativeLoop } from '../../compute/native-loop.ts';
 import type { GetLayerInputs, ImportanceScorer, Pruner } from '../pruners/pruner.ts';
 import { prunerOf } from '../pruners/pruners.ts';
 import { penalize, type Regularizer, regularizerOf } from '../regularizers.ts';
@@ -330,10 +330,6 @@ export class CompressedModel implements ModelCompressor {
     });
   }
 }
-
-const copyAt = nativeLoop('copyAt', (into: Float32Array, from: Float32Array, places: Uint32Array): void => {
-  for (let k = 0; k < places.length; k++) into[places[k]!] = from[places[k]!]!;
-});
 
 function emptyTensors({ tensors }: Layout): StoredTensor[] {
   return tensors.map(({ size }) => ({ codes: new Uint8Array(size), codebook: Float32Array.of(1) }));

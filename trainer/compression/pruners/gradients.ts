@@ -1,4 +1,4 @@
-import { nativeLoop } from '../../compute/native-loop.ts';
+import { averageSquares } from '../../../src/kernels/elementwise.ts';
 import { prunerFrom } from './defined.ts';
 
 /** The averaging window in steps. It is limited because a weight's importance changes during training. */
@@ -13,12 +13,8 @@ export const damagePruner = prunerFrom({
   name: 'optimal-brain-damage',
   // Starting at 1 makes this magnitude pruning until the first gradient arrives.
   createState: (size) => ({ squares: new Float32Array(size).fill(1), gradients: 0 }),
-  update: (_, gradient, { state }) => followSquares(state.squares, gradient, 1 / Math.min(++state.gradients, WINDOW)),
+  update: (_, gradient, { state }) => averageSquares(state.squares, gradient, 1 / Math.min(++state.gradients, WINDOW)),
   score: (weights, { state }) => weights.map((weight, i) => Math.abs(weight) * Math.sqrt(state.squares[i]!)),
-});
-
-const followSquares = nativeLoop('followSquares', (means: Float32Array, values: Float32Array, share: number): void => {
-  for (let i = 0; i < means.length; i++) means[i]! += share * (values[i]! ** 2 - means[i]!);
 });
 
 /**

@@ -1,4 +1,4 @@
-import { nativeLoop } from '../../compute/native-loop.ts';
+import { addOuterProducts } from '../../../src/kernels/matrices.ts';
 
 /** The multiply-add budget for one matrix. Vectors beyond this budget are ignored. */
 const MAX_PRODUCTS = 2 ** 32;
@@ -21,7 +21,7 @@ export class SecondMoments {
   addRows(matrix: Float32Array): this {
     const rows = Math.min(this.#vectorsLeft, matrix.length / this.size);
     this.#vectorsLeft -= rows;
-    addProducts(this.sums, matrix.subarray(0, rows * this.size), this.size);
+    addOuterProducts(this.sums, matrix.subarray(0, rows * this.size), this.size);
     return this;
   }
 
@@ -37,12 +37,3 @@ export class SecondMoments {
     return this.addRows(transposed);
   }
 }
-
-const addProducts = nativeLoop('addProducts', (sums: Float64Array, rows: Float32Array, size: number): void => {
-  for (let from = 0; from < rows.length; from += size) {
-    for (let i = 0; i < size; i++) {
-      const value = rows[from + i]!;
-      if (value !== 0) for (let j = 0; j <= i; j++) sums[i * size + j]! += value * rows[from + j]!;
-    }
-  }
-});

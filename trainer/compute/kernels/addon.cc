@@ -98,9 +98,6 @@ napi_value useThreads(napi_env env, napi_callback_info info) {
 
 }  // namespace
 
-/** Defined in loops.cc. */
-napi_value exportLoops(napi_env env);
-
 napi_value exportKernels(napi_env env, napi_value exports) {
 #define EXPORT(name, MANNER)                                                                                                    \
   {                                                                                                                     \
@@ -112,7 +109,6 @@ napi_value exportKernels(napi_env env, napi_value exports) {
   napi_value made;
   napi_create_function(env, "useThreads", NAPI_AUTO_LENGTH, useThreads, nullptr, &made);
   napi_set_named_property(env, exports, "useThreads", made);
-  napi_set_named_property(env, exports, "loops", exportLoops(env));
   EXPORT(multiply, MEMORY)
   EXPORT(convolve, MEMORY)
   EXPORT(filterGradient, MEMORY)
