@@ -22,13 +22,13 @@ const kernelNames = [
   'rectifiedGradient',
   'sumRows',
   'poolGradient',
-  'normaliseRows',
-  'normaliseRowsGradient',
-  'normaliseColumns',
-  'normaliseColumnsGradient',
+  'normalizeRows',
+  'normalizeRowsGradient',
+  'normalizeColumns',
+  'normalizeColumnsGradient',
   'attend',
   'attendGradient',
-  'orthogonalise',
+  'orthogonalize',
 ] as const;
 export type KernelName = (typeof kernelNames)[number];
 export type KernelSet = Readonly<Record<KernelName, (...given: number[]) => void>>;

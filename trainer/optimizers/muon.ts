@@ -104,10 +104,10 @@ function withSynchronousReads(core: Core, work: () => void): void {
  * one.
  */
 export function orthogonalize(core: Core, given: Tensor2D): Tensor2D {
-  if (core.getKernel('Orthogonalise', core.getBackend())) {
+  if (core.getKernel('Orthogonalize', core.getBackend())) {
     return core
       .engine()
-      .runKernel('Orthogonalise', { x: given }, { rounds: ITERATIONS, polynomial: [A, B, C] }) as Tensor2D;
+      .runKernel('Orthogonalize', { x: given }, { rounds: ITERATIONS, polynomial: [A, B, C] }) as Tensor2D;
   }
   const { add, div, matMul, maximum, mul, sqrt, square, sum } = core;
   const isTall = given.shape[0] > given.shape[1];

@@ -28,13 +28,13 @@ struct Argument<To*> {
   }
 };
 
-template <int... Places>
+template <int... Indices>
 struct Sequence {};
-template <int Count, int... Places>
-struct Counted : Counted<Count - 1, Count - 1, Places...> {};
-template <int... Places>
-struct Counted<0, Places...> {
-  using Result = Sequence<Places...>;
+template <int Count, int... Indices>
+struct Counted : Counted<Count - 1, Count - 1, Indices...> {};
+template <int... Indices>
+struct Counted<0, Indices...> {
+  using Result = Sequence<Indices...>;
 };
 
 /** Restricts an argument to the slice [from, to): pointers are offset, and the count becomes the slice's length. */
@@ -48,26 +48,26 @@ inline Type* partOf(Type* whole, int from, int) {
   return whole + from;
 }
 
-template <typename... Types, int... Places>
-inline void applyInParts(void (*kernel)(Types...), Sequence<Places...>, Types... given) {
+template <typename... Types, int... Indices>
+inline void applyInParts(void (*kernel)(Types...), Sequence<Indices...>, Types... given) {
   const int count = (given, ...);
   inParts({count, LANES, READ, 0}, nullptr, [=](int from, int to, float*) {
-    kernel(partOf<Places == sizeof...(Types) - 1>(given, from, to)...);
+    kernel(partOf<Indices == sizeof...(Types) - 1>(given, from, to)...);
   });
 }
 
 /** How a kernel is called: with offsets into a buffer, with typed arrays, or with typed arrays split across threads. */
-enum Manner { MEMORY, VECTORS, ENTRIES };
+enum Convention { MEMORY, VECTORS, ENTRIES };
 
-template <Manner MANNER, typename... Types, int... Places>
-inline void apply(void (*kernel)(Types...), napi_env env, napi_value* given, char* memory, Sequence<Places...>) {
-  if constexpr (MANNER == ENTRIES) applyInParts(kernel, Sequence<Places...>{}, Argument<Types>::of(env, given[Places], memory)...);
-  else kernel(Argument<Types>::of(env, given[Places], memory)...);
+template <Convention CONVENTION, typename... Types, int... Indices>
+inline void apply(void (*kernel)(Types...), napi_env env, napi_value* given, char* memory, Sequence<Indices...>) {
+  if constexpr (CONVENTION == ENTRIES) applyInParts(kernel, Sequence<Indices...>{}, Argument<Types>::of(env, given[Indices], memory)...);
+  else kernel(Argument<Types>::of(env, given[Indices], memory)...);
 }
 
-template <Manner MANNER, typename... Types>
+template <Convention CONVENTION, typename... Types>
 inline napi_value run(void (*kernel)(Types...), napi_env env, napi_callback_info info) {
-  constexpr bool hasMemory = MANNER == MEMORY;
+  constexpr bool hasMemory = CONVENTION == MEMORY;
   napi_value given[hasMemory + sizeof...(Types)];
   size_t count = hasMemory + sizeof...(Types);
   napi_get_cb_info(env, info, &count, given, nullptr, nullptr);
@@ -78,7 +78,7 @@ inline napi_value run(void (*kernel)(Types...), napi_env env, napi_callback_info
     return nullptr;
   }
   const WithoutDenormals mode;
-  apply<MANNER>(kernel, env, given + hasMemory, (char*)memory, typename Counted<sizeof...(Types)>::Result{});
+  apply<CONVENTION>(kernel, env, given + hasMemory, (char*)memory, typename Counted<sizeof...(Types)>::Result{});
   return nullptr;
 }
 
@@ -88,24 +88,21 @@ napi_value useThreads(napi_env env, napi_callback_info info) {
   size_t count = 1;
   napi_get_cb_info(env, info, &count, &given, nullptr, nullptr);
   if (own) {
-    napi_remove_env_cleanup_hook(env, stopHelpers, own);
-    stopHelpers(own);
+    napi_remove_env_cleanup_hook(env, stopPool, own);
+    stopPool(own);
   }
-  own = startHelpers(Argument<int>::of(env, given, nullptr) - 1);
-  if (own) napi_add_env_cleanup_hook(env, stopHelpers, own);
+  own = startPool(Argument<int>::of(env, given, nullptr) - 1);
+  if (own) napi_add_env_cleanup_hook(env, stopPool, own);
   return nullptr;
 }
 
 }  // namespace
 
 napi_value exportKernels(napi_env env, napi_value exports) {
-#define EXPORT(name, MANNER)                                                                                                    \
-  {                                                                                                                     \
-    napi_value made;                                                                                                    \
-    napi_create_function(                                                                                               \
-        env, #name, NAPI_AUTO_LENGTH, [](napi_env env, napi_callback_info info) { return run<MANNER>(name, env, info); }, nullptr, &made); \
-    napi_set_named_property(env, exports, #name, made);                                                                 \
-  }
+#define EXPORT(name, CONVENTION) \
+  napi_create_function( \
+      env, #name, NAPI_AUTO_LENGTH, [](napi_env env, napi_callback_info info) { return run<CONVENTION>(name, env, info); }, nullptr, &made); \
+  napi_set_named_property(env, exports, #name, made);
   napi_value made;
   napi_create_function(env, "useThreads", NAPI_AUTO_LENGTH, useThreads, nullptr, &made);
   napi_set_named_property(env, exports, "useThreads", made);
@@ -121,13 +118,13 @@ napi_value exportKernels(napi_env env, napi_value exports) {
   EXPORT(rectifiedGradient, MEMORY)
   EXPORT(sumRows, MEMORY)
   EXPORT(poolGradient, MEMORY)
-  EXPORT(normaliseRows, MEMORY)
-  EXPORT(normaliseRowsGradient, MEMORY)
-  EXPORT(normaliseColumns, MEMORY)
-  EXPORT(normaliseColumnsGradient, MEMORY)
+  EXPORT(normalizeRows, MEMORY)
+  EXPORT(normalizeRowsGradient, MEMORY)
+  EXPORT(normalizeColumns, MEMORY)
+  EXPORT(normalizeColumnsGradient, MEMORY)
   EXPORT(attend, MEMORY)
   EXPORT(attendGradient, MEMORY)
-  EXPORT(orthogonalise, MEMORY)
+  EXPORT(orthogonalize, MEMORY)
   EXPORT(squares, VECTORS)
   EXPORT(momentumStep, ENTRIES)
   EXPORT(adamStep, ENTRIES)

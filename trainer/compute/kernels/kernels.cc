@@ -116,14 +116,14 @@ struct Rows {
 };
 
 /** The epilogue of a product: optionally accumulate into the output, add a bias and apply ReLU. */
-struct Ending {
+struct Epilogue {
   bool add;
   const float* bias;
   bool relu;
 };
 
 template <int ROWS, int VECTORS>
-inline __attribute__((always_inline)) void tile(const Rows& a, const float* panel, float* c, long cRow, int columns, const Ending& ending) {
+inline __attribute__((always_inline)) void tile(const Rows& a, const float* panel, float* c, long cRow, int columns, const Epilogue& epilogue) {
   Vector sums[ROWS][VECTORS] = {};
   const long thrice = 3 * a.row;
   for (int segment = 0; segment < a.segments; segment++) {
@@ -144,9 +144,9 @@ inline __attribute__((always_inline)) void tile(const Rows& a, const float* pane
     if (columns == LANES * VECTORS) {
       for (int v = 0; v < VECTORS; v++) {
         Vector value = sums[r][v];
-        if (ending.add) value += load(c + LANES * v);
-        if (ending.bias) value += load(ending.bias + LANES * v);
-        if (ending.relu) value = larger(value, Vector{});
+        if (epilogue.add) value += load(c + LANES * v);
+        if (epilogue.bias) value += load(epilogue.bias + LANES * v);
+        if (epilogue.relu) value = larger(value, Vector{});
         store(c + LANES * v, value);
       }
       continue;
@@ -155,18 +155,18 @@ inline __attribute__((always_inline)) void tile(const Rows& a, const float* pane
     for (int v = 0; v < VECTORS; v++) store(whole + LANES * v, sums[r][v]);
     for (int j = 0; j < columns; j++) {
       float value = whole[j];
-      if (ending.add) value += c[j];
-      if (ending.bias) value += ending.bias[j];
-      c[j] = ending.relu && value < 0 ? 0 : value;
+      if (epilogue.add) value += c[j];
+      if (epilogue.bias) value += epilogue.bias[j];
+      c[j] = epilogue.relu && value < 0 ? 0 : value;
     }
   }
 }
 
 template <int ROWS, int VECTORS, bool PACKED>
-inline void anyTile(const Rows& a, const float* panel, float* c, long cRow, int columns, const Ending& ending) {
+inline void anyTile(const Rows& a, const float* panel, float* c, long cRow, int columns, const Epilogue& epilogue) {
   // Pass literal strides, so that the compiler can fold them into the inlined loop.
-  if constexpr (PACKED) tile<ROWS, VECTORS>({a.at, 1, ROWS, 1, a.length, 0}, panel, c, cRow, columns, ending);
-  else tile<ROWS, VECTORS>(a, panel, c, cRow, columns, ending);
+  if constexpr (PACKED) tile<ROWS, VECTORS>({a.at, 1, ROWS, 1, a.length, 0}, panel, c, cRow, columns, epilogue);
+  else tile<ROWS, VECTORS>(a, panel, c, cRow, columns, epilogue);
 }
 
 /** Packs a tile's rows so that the entries used in one step of the product are contiguous. */
@@ -188,37 +188,37 @@ inline void packRows(const Rows& a, float* into) {
 
 /** Multiplies ROWS rows by all panels. */
 template <int ROWS>
-inline void rowsTimesPanels(const Rows& a, const float* panels, float* c, long cRow, int columns, Ending ending, float* packed) {
+inline void rowsTimesPanels(const Rows& a, const float* panels, float* c, long cRow, int columns, Epilogue epilogue, float* packed) {
   const int depth = a.segments * a.length;
   constexpr int WIDTH = LANES * WIDE;
   const bool isPacked = columns > PACK_FROM * WIDTH;
   if (isPacked) packRows<ROWS>(a, packed);
-  const Rows laid{packed, 1, ROWS, 1, depth, 0};
+  const Rows packedRows{packed, 1, ROWS, 1, depth, 0};
   for (int from = 0; from < columns; from += WIDTH, panels += (long)depth * WIDTH, c += WIDTH) {
     const int wide = least(WIDTH, columns - from);
-    if (isPacked && wide > LANES) anyTile<ROWS, WIDE, true>(laid, panels, c, cRow, wide, ending);
-    else if (isPacked) anyTile<ROWS, 1, true>(laid, panels, c, cRow, wide, ending);
-    else if (wide > LANES) anyTile<ROWS, WIDE, false>(a, panels, c, cRow, wide, ending);
-    else anyTile<ROWS, 1, false>(a, panels, c, cRow, wide, ending);
-    if (ending.bias) ending.bias += WIDTH;
+    if (isPacked && wide > LANES) anyTile<ROWS, WIDE, true>(packedRows, panels, c, cRow, wide, epilogue);
+    else if (isPacked) anyTile<ROWS, 1, true>(packedRows, panels, c, cRow, wide, epilogue);
+    else if (wide > LANES) anyTile<ROWS, WIDE, false>(a, panels, c, cRow, wide, epilogue);
+    else anyTile<ROWS, 1, false>(a, panels, c, cRow, wide, epilogue);
+    if (epilogue.bias) epilogue.bias += WIDTH;
   }
 }
 
 /** Processes as many tiles of ROWS rows as fit. Eight rows are split 4 + 4, because 6 + 2 would stall the pipeline. */
 template <int ROWS>
-inline void tilesOf(Rows& a, int& rows, const float* panels, float*& c, long cRow, int columns, const Ending& ending, float* packed) {
+inline void tilesOf(Rows& a, int& rows, const float* panels, float*& c, long cRow, int columns, const Epilogue& epilogue, float* packed) {
   for (; rows >= ROWS && !(ROWS == 6 && rows == 8); rows -= ROWS, a.at += ROWS * a.row, c += ROWS * cRow) {
-    rowsTimesPanels<ROWS>(a, panels, c, cRow, columns, ending, packed);
+    rowsTimesPanels<ROWS>(a, panels, c, cRow, columns, epilogue, packed);
   }
 }
 
 /** Multiplies all rows by all panels. `packed` is scratch memory for TILE_ROWS * depth floats. */
-void timesPanels(Rows a, int rows, const float* panels, float* c, long cRow, int columns, const Ending& ending, float* packed) {
-  tilesOf<TILE_ROWS>(a, rows, panels, c, cRow, columns, ending, packed);
-  if constexpr (TILE_ROWS > 8) tilesOf<8>(a, rows, panels, c, cRow, columns, ending, packed);
-  tilesOf<4>(a, rows, panels, c, cRow, columns, ending, packed);
-  tilesOf<2>(a, rows, panels, c, cRow, columns, ending, packed);
-  tilesOf<1>(a, rows, panels, c, cRow, columns, ending, packed);
+void timesPanels(Rows a, int rows, const float* panels, float* c, long cRow, int columns, const Epilogue& epilogue, float* packed) {
+  tilesOf<TILE_ROWS>(a, rows, panels, c, cRow, columns, epilogue, packed);
+  if constexpr (TILE_ROWS > 8) tilesOf<8>(a, rows, panels, c, cRow, columns, epilogue, packed);
+  tilesOf<4>(a, rows, panels, c, cRow, columns, epilogue, packed);
+  tilesOf<2>(a, rows, panels, c, cRow, columns, epilogue, packed);
+  tilesOf<1>(a, rows, panels, c, cRow, columns, epilogue, packed);
 }
 
 /** Returns the padded width, in floats, of a panel with the given number of columns. */
@@ -250,31 +250,31 @@ void pack(const float* b, long bRow, long bColumn, int depth, int columns, float
 constexpr int PRODUCT_SCRATCH = DEPTH * (COLUMNS + TILE_ROWS);
 
 void partOfProduct(const float* a, long aRow, long aColumn, const float* b, long bRow, long bColumn, float* c, long cRow,
-             int rows, int columns, int inner, float* scratch, const Ending& whole) {
+             int rows, int columns, int inner, float* scratch, const Epilogue& whole) {
   float* packed = scratch + DEPTH * COLUMNS;
   for (int j = 0; j < columns; j += COLUMNS) {
     const int wide = least(COLUMNS, columns - j);
     for (int k = 0; k < inner; k += DEPTH) {
       const int depth = least(DEPTH, inner - k);
       const bool last = k + depth == inner;
-      const Ending ending{whole.add || k > 0, last && whole.bias ? whole.bias + j : nullptr, last && whole.relu};
+      const Epilogue epilogue{whole.add || k > 0, last && whole.bias ? whole.bias + j : nullptr, last && whole.relu};
       pack(b + k * bRow + j * bColumn, bRow, bColumn, depth, wide, scratch);
-      timesPanels({a + k * aColumn, aRow, aColumn, 1, depth, 0}, rows, scratch, c + j, cRow, wide, ending, packed);
+      timesPanels({a + k * aColumn, aRow, aColumn, 1, depth, 0}, rows, scratch, c + j, cRow, wide, epilogue, packed);
     }
   }
 }
 
 /** Computes the matrix product c = a b. Strides are in floats, and `scratch` holds PRODUCT_SCRATCH floats. */
 void product(const float* a, long aRow, long aColumn, const float* b, long bRow, long bColumn, float* c, long cRow,
-             int rows, int columns, int inner, float* scratch, const Ending& ending) {
+             int rows, int columns, int inner, float* scratch, const Epilogue& epilogue) {
   if (rows >= columns) {
     inParts({rows, TILE_ROWS, (long)columns * inner, PRODUCT_SCRATCH}, scratch, [&](int from, int to, float* own) {
-      partOfProduct(a + from * aRow, aRow, aColumn, b, bRow, bColumn, c + from * cRow, cRow, to - from, columns, inner, own, ending);
+      partOfProduct(a + from * aRow, aRow, aColumn, b, bRow, bColumn, c + from * cRow, cRow, to - from, columns, inner, own, epilogue);
     });
     return;
   }
   inParts({columns, LANES * WIDE, (long)rows * inner, PRODUCT_SCRATCH}, scratch, [&](int from, int to, float* own) {
-    const Ending here{ending.add, ending.bias ? ending.bias + from : nullptr, ending.relu};
+    const Epilogue here{epilogue.add, epilogue.bias ? epilogue.bias + from : nullptr, epilogue.relu};
     partOfProduct(a, aRow, aColumn, b + from * bColumn, bRow, bColumn, c + from, cRow, rows, to - from, inner, own, here);
   });
 }
@@ -282,10 +282,10 @@ void product(const float* a, long aRow, long aColumn, const float* b, long bRow,
 /** Computes sigmoid(a x + b x^3), the gate of SiLU and of the tanh approximation of GELU. */
 inline Vector gate(Vector x, float a, float b) { return 1 / (1 + exponential(-x * (a + b * x * x))); }
 
-/** Applies softmax to each row in place. If `causal` is set, entries above the diagonal become 0. */
-void softmax(float* scores, int places, float scale, bool causal) {
-  for (int row = 0; row < places; row++, scores += places) {
-    const int count = causal ? row + 1 : places;
+/** Applies softmax to each row in tap. If `causal` is set, entries above the diagonal become 0. */
+void softmax(float* scores, int positions, float scale, bool causal) {
+  for (int row = 0; row < positions; row++, scores += positions) {
+    const int count = causal ? row + 1 : positions;
     float most = scores[0];
     for (int i = 1; i < count; i++) most = scores[i] > most ? scores[i] : most;
     Vector total{};
@@ -296,33 +296,33 @@ void softmax(float* scores, int places, float scale, bool causal) {
     }
     const float share = 1 / sum(total);
     for (int i = 0; i < count; i++) scores[i] *= share;
-    for (int i = count; i < places; i++) scores[i] = 0;
+    for (int i = count; i < positions; i++) scores[i] = 0;
   }
 }
 
-/** The geometry of a zero-padded image. If `apartHeight` or `apartWidth` exceeds 1, zeros also separate the pixels. */
-struct Frame {
-  int height, width, channels, top, left, apartHeight, apartWidth;
+/** The geometry of a zero-padded image. If `dilationHeight` or `dilationWidth` exceeds 1, zeros also separate the pixels. */
+struct PaddedImage {
+  int height, width, channels, top, left, dilationHeight, dilationWidth;
   long entries() const { return (long)height * width * channels; }
   /** Copies an image into the padded buffer. The zeros are written only for the `first` image and then reused. */
-  void lay(const float* picture, int pictureHeight, int pictureWidth, float* into, bool first) const {
+  void pad(const float* image, int imageHeight, int imageWidth, float* into, bool first) const {
     if (first) __builtin_memset(into, 0, sizeof(float) * height * width * channels);
-    for (int y = 0; y < pictureHeight; y++) {
-      const int row = y * apartHeight + top;
+    for (int y = 0; y < imageHeight; y++) {
+      const int row = y * dilationHeight + top;
       if (row < 0 || row >= height) continue;
-      if (apartWidth == 1) {
+      if (dilationWidth == 1) {
         const int from = left < 0 ? -left : 0;
-        const int to = least(pictureWidth, width - left);
+        const int to = least(imageWidth, width - left);
         if (to > from) {
-          __builtin_memcpy(into + ((long)row * width + from + left) * channels, picture + ((long)y * pictureWidth + from) * channels,
+          __builtin_memcpy(into + ((long)row * width + from + left) * channels, image + ((long)y * imageWidth + from) * channels,
                            sizeof(float) * (to - from) * channels);
         }
         continue;
       }
-      for (int x = 0; x < pictureWidth; x++) {
-        const int column = x * apartWidth + left;
+      for (int x = 0; x < imageWidth; x++) {
+        const int column = x * dilationWidth + left;
         if (column < 0 || column >= width) continue;
-        __builtin_memcpy(into + ((long)row * width + column) * channels, picture + ((long)y * pictureWidth + x) * channels,
+        __builtin_memcpy(into + ((long)row * width + column) * channels, image + ((long)y * imageWidth + x) * channels,
                          sizeof(float) * channels);
       }
     }
@@ -337,38 +337,39 @@ KERNEL(multiply)(const float* a, int aRow, int aColumn, const float* b, int bRow
 }
 
 /**
- * Convolves x with a filter. If `turned` is set, the filter is rotated by 180 degrees and its input and output channels
- * are swapped. That computes a convolution's input gradient if x is the output gradient, dilated by the original
- * strides.
+ * Convolves x with a filter. If `flipped` is set, the filter is rotated by 180 degrees and its input and output
+ * channels are swapped. That computes a convolution's input gradient if x is the output gradient, dilated by the
+ * original strides.
  */
 KERNEL(convolve)(const float* x, const float* filter, float* y, int count, int height, int width, int channels, int filterHeight,
                  int filterWidth, int outHeight, int outWidth, int outChannels, int strideHeight, int strideWidth, int top, int left,
-                 int apartHeight, int apartWidth, int turned, const float* bias, int relu, float* scratch) {
+                 int dilationHeight, int dilationWidth, int flipped, const float* bias, int relu, float* scratch) {
   constexpr int WIDTH = LANES * WIDE;
   const int depth = filterHeight * filterWidth * channels;
   float* packed = scratch + (long)depth * ((outChannels + WIDTH - 1) / WIDTH) * WIDTH;
-  if (!turned) pack(filter, outChannels, 1, depth, outChannels, scratch);
-  for (int from = 0; turned && from < outChannels; from += WIDTH) {
+  if (!flipped) pack(filter, outChannels, 1, depth, outChannels, scratch);
+  for (int from = 0; flipped && from < outChannels; from += WIDTH) {
     const int wide = least(WIDTH, outChannels - from);
     for (int k = 0; k < filterHeight * filterWidth; k++) {
-      const float* place = filter + (long)(filterHeight * filterWidth - 1 - k) * channels * outChannels;
-      pack(place + from * channels, 1, channels, channels, wide, scratch + (long)from * depth + k * channels * panelWidth(wide));
+      const float* tap = filter + (long)(filterHeight * filterWidth - 1 - k) * channels * outChannels;
+      pack(tap + from * channels, 1, channels, channels, wide, scratch + (long)from * depth + k * channels * panelWidth(wide));
     }
   }
-  const Frame frame{(outHeight - 1) * strideHeight + filterHeight, (outWidth - 1) * strideWidth + filterWidth, channels, top, left, apartHeight, apartWidth};
-  const bool asIs = top == 0 && left == 0 && apartHeight == 1 && apartWidth == 1 && frame.width == width && frame.height <= height;
+  const PaddedImage frame{(outHeight - 1) * strideHeight + filterHeight, (outWidth - 1) * strideWidth + filterWidth, channels, top, left,
+                          dilationHeight, dilationWidth};
+  const bool asIs = top == 0 && left == 0 && dilationHeight == 1 && dilationWidth == 1 && frame.width == width && frame.height <= height;
   const long pitch = (long)frame.width * channels, rowOut = (long)outWidth * outChannels;
-  const Parts pictures{count, 1, depth * outHeight * rowOut, (long)depth * TILE_ROWS + frame.entries()};
-  inParts(pictures, packed, [&](int from, int to, float* packed) {
-    float* framed = packed + (long)depth * TILE_ROWS;
+  const Parts images{count, 1, depth * outHeight * rowOut, (long)depth * TILE_ROWS + frame.entries()};
+  inParts(images, packed, [&](int from, int to, float* packed) {
+    float* padded = packed + (long)depth * TILE_ROWS;
     for (int n = from; n < to; n++) {
-      const float* picture = x + (long)n * height * width * channels;
+      const float* image = x + (long)n * height * width * channels;
       if (!asIs) {
-        frame.lay(picture, height, width, framed, n == from);
-        picture = framed;
+        frame.pad(image, height, width, padded, n == from);
+        image = padded;
       }
       for (int row = 0; row < outHeight; row++) {
-        const Rows windows{picture + row * strideHeight * pitch, (long)strideWidth * channels, 1, filterHeight, filterWidth * channels, pitch};
+        const Rows windows{image + row * strideHeight * pitch, (long)strideWidth * channels, 1, filterHeight, filterWidth * channels, pitch};
         float* into = y + ((long)n * outHeight + row) * rowOut;
         timesPanels(windows, outWidth, scratch, into, outChannels, outChannels, {false, bias, relu != 0}, packed);
       }
@@ -380,26 +381,26 @@ KERNEL(convolve)(const float* x, const float* filter, float* y, int count, int h
 KERNEL(filterGradient)(const float* x, const float* dy, float* gradient, int count, int height, int width, int channels, int filterHeight,
                        int filterWidth, int outHeight, int outWidth, int outChannels, int strideHeight, int strideWidth, int top, int left,
                        float* scratch) {
-  const Frame frame{(outHeight - 1) * strideHeight + filterHeight, (outWidth - 1) * strideWidth + filterWidth, channels, top, left, 1, 1};
+  const PaddedImage frame{(outHeight - 1) * strideHeight + filterHeight, (outWidth - 1) * strideWidth + filterWidth, channels, top, left, 1, 1};
   const bool asIs = top == 0 && left == 0 && frame.width == width && frame.height <= height;
   const long pitch = (long)frame.width * channels;
-  const int places = outHeight * outWidth, line = filterWidth * channels;
-  const long panels = (long)places * ((outChannels + LANES * WIDE - 1) / (LANES * WIDE)) * LANES * WIDE;
+  const int positions = outHeight * outWidth, line = filterWidth * channels;
+  const long panels = (long)positions * ((outChannels + LANES * WIDE - 1) / (LANES * WIDE)) * LANES * WIDE;
   // Parallelize over filter entries, so that each entry sums the images in a fixed order.
-  const Parts entries{filterHeight * line, TILE_ROWS, (long)count * places * outChannels, panels + (long)places * TILE_ROWS + frame.entries()};
+  const Parts entries{filterHeight * line, TILE_ROWS, (long)count * positions * outChannels, panels + (long)positions * TILE_ROWS + frame.entries()};
   inParts(entries, scratch, [&](int first, int last, float* scratch) {
     float* packed = scratch + panels;
-    float* framed = packed + (long)places * TILE_ROWS;
+    float* padded = packed + (long)positions * TILE_ROWS;
     for (int n = 0; n < count; n++) {
-      const float* picture = x + (long)n * height * width * channels;
+      const float* image = x + (long)n * height * width * channels;
       if (!asIs) {
-        frame.lay(picture, height, width, framed, n == 0);
-        picture = framed;
+        frame.pad(image, height, width, padded, n == 0);
+        image = padded;
       }
-      pack(dy + (long)n * places * outChannels, outChannels, 1, places, outChannels, scratch);
+      pack(dy + (long)n * positions * outChannels, outChannels, 1, positions, outChannels, scratch);
       for (int i = first / line; i * line < last; i++) {
         const int from = i * line < first ? first - i * line : 0, to = least(line, last - i * line);
-        const Rows rows{picture + i * pitch + from, 1, (long)strideWidth * channels, outHeight, outWidth, strideHeight * pitch};
+        const Rows rows{image + i * pitch + from, 1, (long)strideWidth * channels, outHeight, outWidth, strideHeight * pitch};
         float* into = gradient + ((long)i * line + from) * outChannels;
         timesPanels(rows, to - from, scratch, into, outChannels, outChannels, {n > 0, nullptr, false}, packed);
       }
@@ -418,14 +419,14 @@ KERNEL(foldedGradient)(const float* dy, const float* filter, float* gradient, in
   const int window = filterHeight * filterWidth * channels;
   const long entries = (long)height * width * channels;
   pack(filter, 1, outChannels, outChannels, window, scratch);
-  const Parts pictures{count, 1, (long)outHeight * outWidth * outChannels * window, (long)outChannels * TILE_ROWS + (long)outWidth * window};
-  inParts(pictures, scratch + (long)outChannels * ((window + WIDTH - 1) / WIDTH) * WIDTH, [&](int first, int last, float* packed) {
+  const Parts images{count, 1, (long)outHeight * outWidth * outChannels * window, (long)outChannels * TILE_ROWS + (long)outWidth * window};
+  inParts(images, scratch + (long)outChannels * ((window + WIDTH - 1) / WIDTH) * WIDTH, [&](int first, int last, float* packed) {
     float* windows = packed + (long)outChannels * TILE_ROWS;
     __builtin_memset(gradient + first * entries, 0, sizeof(float) * (last - first) * entries);
     for (int line = first * outHeight; line < last * outHeight; line++) {
       const Rows errors{dy + (long)line * outWidth * outChannels, outChannels, 1, 1, outChannels, 0};
       timesPanels(errors, outWidth, scratch, windows, window, window, {false, nullptr, false}, packed);
-      float* const picture = gradient + line / outHeight * entries;
+      float* const image = gradient + line / outHeight * entries;
       for (int column = 0; column < outWidth; column++) {
         const int x = column * strideWidth - left;
         const int from = x < 0 ? -x : 0, to = least(filterWidth, width - x);
@@ -433,7 +434,7 @@ KERNEL(foldedGradient)(const float* dy, const float* filter, float* gradient, in
           const int y = line % outHeight * strideHeight + i - top;
           if (y < 0 || y >= height) continue;
           const float* part = windows + (long)column * window + (i * filterWidth + from) * channels;
-          float* into = picture + ((long)y * width + x + from) * channels;
+          float* into = image + ((long)y * width + x + from) * channels;
           for (int k = 0; k < (to - from) * channels; k++) into[k] += part[k];
         }
       }
@@ -492,7 +493,7 @@ inline void write(float* to, float value) { *to = value; }
 
 /** Routes one window's gradient to its first maximum. `Number` is one channel or a vector of channels. */
 template <typename Number>
-inline void spreadError(const float* x, const float* y, const float* dy, float* dx, int rows, int columns, int channels, long line) {
+inline void routeGradient(const float* x, const float* y, const float* dy, float* dx, int rows, int columns, int channels, long line) {
   Number most, error, entry, sum;
   read(y, most);
   read(dy, error);
@@ -517,29 +518,29 @@ KERNEL(poolGradient)(const float* x, const float* y, const float* dy, float* dx,
     __builtin_memset(dx + from * line * height, 0, sizeof(float) * (to - from) * line * height);
     for (long each = (long)from * windows; each < (long)to * windows; each++) {
       const int window = each % windows;
-      const long picture = each / windows * line * height, at = each * channels;
+      const long image = each / windows * line * height, at = each * channels;
       const int row = window / outWidth * strideHeight - top, column = window % outWidth * strideWidth - left;
       const int above = row < 0 ? 0 : row, before = column < 0 ? 0 : column;
       const int rows = least(height, row + filterHeight) - above, columns = least(width, column + filterWidth) - before;
-      const long first = picture + above * line + (long)before * channels;
+      const long first = image + above * line + (long)before * channels;
       int c = 0;
       for (; c + LANES <= channels; c += LANES) {
-        spreadError<Vector>(x + first + c, y + at + c, dy + at + c, dx + first + c, rows, columns, channels, line);
+        routeGradient<Vector>(x + first + c, y + at + c, dy + at + c, dx + first + c, rows, columns, channels, line);
       }
-      for (; c < channels; c++) spreadError<float>(x + first + c, y + at + c, dy + at + c, dx + first + c, rows, columns, channels, line);
+      for (; c < channels; c++) routeGradient<float>(x + first + c, y + at + c, dy + at + c, dx + first + c, rows, columns, channels, line);
     }
   });
 }
 
 namespace {
-inline void normaliseRow(const float* x, const float* gain, const float* bias, float* y, int columns, float epsilon) {
+inline void normalizeRow(const float* x, const float* gain, const float* bias, float* y, int columns, float epsilon) {
   Vector total{};
   for (int i = 0; i < columns; i += LANES) total += loadSome(x + i, columns - i);
   const float mean = sum(total) / columns;
   total = Vector{};
   for (int i = 0; i < columns; i += LANES) {
-    const Vector away = onlyFirst(loadSome(x + i, columns - i) - mean, columns - i);
-    total += away * away;
+    const Vector centered = onlyFirst(loadSome(x + i, columns - i) - mean, columns - i);
+    total += centered * centered;
   }
   const float inverse = 1 / __builtin_sqrtf(sum(total) / columns + epsilon);
   for (int i = 0; i < columns; i += LANES) {
@@ -552,14 +553,14 @@ inline void normaliseRow(const float* x, const float* gain, const float* bias, f
 }  // namespace
 
 /** Layer norm: normalizes each row to mean 0 and variance 1, then applies `gain` and `bias` (either may be null). */
-KERNEL(normaliseRows)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon) {
+KERNEL(normalizeRows)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon) {
   inParts({rows, 1, READ * (long)columns, 0}, nullptr, [=](int from, int to, float*) {
-    for (int row = from; row < to; row++) normaliseRow(x + (long)row * columns, gain, bias, y + (long)row * columns, columns, epsilon);
+    for (int row = from; row < to; row++) normalizeRow(x + (long)row * columns, gain, bias, y + (long)row * columns, columns, epsilon);
   });
 }
 
 /** The gradient of layer norm. `dGain` and `dBias` may be null. */
-KERNEL(normaliseRowsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int rows,
+KERNEL(normalizeRowsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int rows,
                               int columns, float epsilon) {
   if (dGain) __builtin_memset(dGain, 0, sizeof(float) * columns);
   if (dBias) __builtin_memset(dBias, 0, sizeof(float) * columns);
@@ -570,12 +571,12 @@ KERNEL(normaliseRowsGradient)(const float* x, const float* gain, const float* dy
     Vector squares{}, errors{}, along{};
     for (int i = 0; i < columns; i += LANES) {
       const int left = columns - i;
-      const Vector away = onlyFirst(loadSome(x + i, left) - mean, left);
+      const Vector centered = onlyFirst(loadSome(x + i, left) - mean, left);
       Vector error = loadSome(dy + i, left);
       if (gain) error *= loadSome(gain + i, left);
-      squares += away * away;
+      squares += centered * centered;
       errors += error;
-      along += error * away;
+      along += error * centered;
     }
     const float inverse = 1 / __builtin_sqrtf(sum(squares) / columns + epsilon);
     const float meanError = sum(errors) / columns;
@@ -608,9 +609,9 @@ inline void columnMoments(const float* x, int rows, int columns, int from, float
     Vector s{}, q{};
     const int end = least(rows, block + BLOCK);
     for (int row = block; row < end; row++) {
-      const Vector away = loadSome(x + (long)row * columns + from, wide) - first;
-      s += away;
-      q += away * away;
+      const Vector centered = loadSome(x + (long)row * columns + from, wide) - first;
+      s += centered;
+      q += centered * centered;
     }
     total += s;
     squares += q;
@@ -643,7 +644,7 @@ KERNEL(sumRows)(const float* x, float* sums, int rows, int columns) {
 }
 
 /** Batch norm: normalizes each column to mean 0 and variance 1, then applies `gain` and `bias` (either may be null). */
-KERNEL(normaliseColumns)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon) {
+KERNEL(normalizeColumns)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon) {
   vectorwise(columns, READ * (long)rows, [=](int from) {
     const int wide = columns - from;
     Vector mean, factor;
@@ -658,7 +659,7 @@ KERNEL(normaliseColumns)(const float* x, const float* gain, const float* bias, f
   });
 }
 
-KERNEL(normaliseColumnsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int rows,
+KERNEL(normalizeColumnsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int rows,
                                  int columns, float epsilon) {
   vectorwise(columns, READ * (long)rows, [=](int from) {
     const int wide = columns - from;
@@ -689,53 +690,53 @@ KERNEL(normaliseColumnsGradient)(const float* x, const float* gain, const float*
   });
 }
 
-/** Multi-head attention. `qkv` holds queries, keys and values with the shape [count, places, 3, heads, size]. */
-KERNEL(attend)(const float* qkv, float* y, int count, int places, int heads, int size, int causal, float* scratch) {
+/** Multi-head attention. `qkv` holds queries, keys and values with the shape [count, positions, 3, heads, size]. */
+KERNEL(attend)(const float* qkv, float* y, int count, int positions, int heads, int size, int causal, float* scratch) {
   const int width = heads * size, row = 3 * width;
   const float scale = 1 / __builtin_sqrtf(size);
-  const long square = (long)places * places;
-  inParts({count * heads, 1, 2 * square * size, square + PRODUCT_SCRATCH}, scratch, [=](int from, int to, float* odds) {
-    float* panel = odds + square;
+  const long square = (long)positions * positions;
+  inParts({count * heads, 1, 2 * square * size, square + PRODUCT_SCRATCH}, scratch, [=](int from, int to, float* probabilities) {
+    float* panel = probabilities + square;
     for (int each = from; each < to; each++) {
-      const long first = (long)(each / heads) * places, head = each % heads * size;
+      const long first = (long)(each / heads) * positions, head = each % heads * size;
       const float* q = qkv + first * row + head;
-      product(q, row, 1, q + width, 1, row, odds, places, places, places, size, panel, {});
-      softmax(odds, places, scale, causal != 0);
-      product(odds, places, 1, q + 2 * width, row, 1, y + first * width + head, width, places, size, places, panel, {});
+      product(q, row, 1, q + width, 1, row, probabilities, positions, positions, positions, size, panel, {});
+      softmax(probabilities, positions, scale, causal != 0);
+      product(probabilities, positions, 1, q + 2 * width, row, 1, y + first * width + head, width, positions, size, positions, panel, {});
     }
   });
 }
 
-KERNEL(attendGradient)(const float* qkv, const float* dy, float* gradient, int count, int places, int heads, int size, int causal,
+KERNEL(attendGradient)(const float* qkv, const float* dy, float* gradient, int count, int positions, int heads, int size, int causal,
                        float* scratch) {
   const int width = heads * size, row = 3 * width;
   const float scale = 1 / __builtin_sqrtf(size);
-  const long square = (long)places * places;
-  inParts({count * heads, 1, 5 * square * size, 2 * square + PRODUCT_SCRATCH}, scratch, [=](int from, int to, float* odds) {
-    float* slopes = odds + square;
+  const long square = (long)positions * positions;
+  inParts({count * heads, 1, 5 * square * size, 2 * square + PRODUCT_SCRATCH}, scratch, [=](int from, int to, float* probabilities) {
+    float* slopes = probabilities + square;
     float* panel = slopes + square;
     for (int each = from; each < to; each++) {
-      const long first = (long)(each / heads) * places, head = each % heads * size;
+      const long first = (long)(each / heads) * positions, head = each % heads * size;
       const float* q = qkv + first * row + head;
       const float* error = dy + first * width + head;
       float* dq = gradient + first * row + head;
-      product(q, row, 1, q + width, 1, row, odds, places, places, places, size, panel, {});
-      softmax(odds, places, scale, causal != 0);
-      product(odds, 1, places, error, width, 1, dq + 2 * width, row, places, size, places, panel, {});
-      product(error, width, 1, q + 2 * width, 1, row, slopes, places, places, places, size, panel, {});
-      for (int i = 0; i < places; i++) {
-        float* p = odds + (long)i * places;
-        float* d = slopes + (long)i * places;
+      product(q, row, 1, q + width, 1, row, probabilities, positions, positions, positions, size, panel, {});
+      softmax(probabilities, positions, scale, causal != 0);
+      product(probabilities, 1, positions, error, width, 1, dq + 2 * width, row, positions, size, positions, panel, {});
+      product(error, width, 1, q + 2 * width, 1, row, slopes, positions, positions, positions, size, panel, {});
+      for (int i = 0; i < positions; i++) {
+        float* p = probabilities + (long)i * positions;
+        float* d = slopes + (long)i * positions;
         Vector total{};
-        for (int j = 0; j < places; j += LANES) total += loadSome(p + j, places - j) * loadSome(d + j, places - j);
+        for (int j = 0; j < positions; j += LANES) total += loadSome(p + j, positions - j) * loadSome(d + j, positions - j);
         const float along = sum(total);
-        for (int j = 0; j < places; j += LANES) {
-          const int left = places - j;
+        for (int j = 0; j < positions; j += LANES) {
+          const int left = positions - j;
           storeSome(d + j, loadSome(p + j, left) * (loadSome(d + j, left) - along) * scale, left);
         }
       }
-      product(slopes, places, 1, q + width, row, 1, dq, row, places, size, places, panel, {});
-      product(slopes, 1, places, q, row, 1, dq + width, row, places, size, places, panel, {});
+      product(slopes, positions, 1, q + width, row, 1, dq, row, positions, size, positions, panel, {});
+      product(slopes, 1, positions, q, row, 1, dq + width, row, positions, size, positions, panel, {});
     }
   });
 }
@@ -765,7 +766,7 @@ inline void swap(float*& a, float*& b) {
  * Approximately orthogonalizes x with `rounds` Newton-Schulz iterations: x = (a + b x x' + c (x x')^2) x. Every factor
  * is a function of the small initial Gram matrix x x', so x itself is read only twice, however many rounds there are.
  */
-KERNEL(orthogonalise)(const float* x, float* y, int rows, int columns, int rounds, float a, float b, float c, float* scratch) {
+KERNEL(orthogonalize)(const float* x, float* y, int rows, int columns, int rounds, float a, float b, float c, float* scratch) {
   const bool isTall = rows > columns;
   const int size = isTall ? columns : rows, inner = isTall ? rows : columns;
   const long row = isTall ? 1 : columns, entry = isTall ? columns : 1, entries = (long)size * size;

@@ -25,9 +25,9 @@ class WithoutDenormals {
 };
 
 /** Number of spins before a thread sleeps, which covers about the time that Node takes between two kernels. */
-constexpr int LOOKS = 20000;
+constexpr int SPINS = 20000;
 /** Minimum number of multiplications per thread. */
-constexpr long WORTH = 1 << 21;
+constexpr long MIN_THREAD_COST = 1 << 21;
 
 inline void pause() {
 #if defined(__x86_64__)
@@ -37,11 +37,11 @@ inline void pause() {
 #endif
 }
 
-struct Team;
+struct Pool;
 
 /** A worker thread. Each is woken separately, because a small kernel needs only a few of them. */
-struct Helper {
-  Team* team = nullptr;
+struct Worker {
+  Pool* pool = nullptr;
   int part = 0;
   pthread_t thread{};
   pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -59,7 +59,7 @@ struct Helper {
   }
 
   void awaitCall(unsigned known) {
-    for (int i = 0; i < LOOKS; i++, pause()) if (__atomic_load_n(&calls, __ATOMIC_ACQUIRE) != known) return;
+    for (int i = 0; i < SPINS; i++, pause()) if (__atomic_load_n(&calls, __ATOMIC_ACQUIRE) != known) return;
     pthread_mutex_lock(&lock);
     while (__atomic_load_n(&calls, __ATOMIC_ACQUIRE) == known) pthread_cond_wait(&called, &lock);
     pthread_mutex_unlock(&lock);
@@ -75,13 +75,13 @@ struct Helper {
   }
 };
 
-struct Team {
-  int helpers = 0;
-  Helper* each = nullptr;
+struct Pool {
+  int workers = 0;
+  Worker* each = nullptr;
   int working = 0;
-  bool isOver = false;
+  bool isStopped = false;
   /** The current job and its argument. */
-  void (*work)(const void* with, Helper*) = nullptr;
+  void (*work)(const void* with, Worker*) = nullptr;
   const void* with = nullptr;
 
   void call(int count) {
@@ -89,68 +89,68 @@ struct Team {
     for (int i = 0; i < count; i++) each[i].call();
   }
 
-  void awaitHelpers() {
+  void awaitWorkers() {
     for (int i = 0; __atomic_load_n(&working, __ATOMIC_ACQUIRE) > 0; i++) {
-      if (i < LOOKS) pause();
+      if (i < SPINS) pause();
       else sched_yield();
     }
   }
 };
 
-void* help(void* given) {
-  Helper* self = (Helper*)given;
-  Team* team = self->team;
+void* runWorker(void* given) {
+  Worker* self = (Worker*)given;
+  Pool* pool = self->pool;
   const WithoutDenormals mode;
   for (unsigned known = 0;; known++) {
     self->awaitCall(known);
-    if (team->isOver) return nullptr;
-    team->work(team->with, self);
-    __atomic_sub_fetch(&team->working, 1, __ATOMIC_RELEASE);
+    if (pool->isStopped) return nullptr;
+    pool->work(pool->with, self);
+    __atomic_sub_fetch(&pool->working, 1, __ATOMIC_RELEASE);
   }
 }
 
 /** The calling Node thread's pool. Null in worker threads and during a parallel loop, so that loops do not nest. */
-__thread Team* own = nullptr;
+__thread Pool* own = nullptr;
 
-void stopHelpers(void* given) {
-  Team* team = (Team*)given;
-  team->isOver = true;
-  team->call(team->helpers);
-  for (int i = 0; i < team->helpers; i++) {
-    pthread_join(team->each[i].thread, nullptr);
-    free(team->each[i].scratch);
+void stopPool(void* given) {
+  Pool* pool = (Pool*)given;
+  pool->isStopped = true;
+  pool->call(pool->workers);
+  for (int i = 0; i < pool->workers; i++) {
+    pthread_join(pool->each[i].thread, nullptr);
+    free(pool->each[i].scratch);
   }
-  free(team->each);
-  free(team);
+  free(pool->each);
+  free(pool);
   own = nullptr;
 }
 
 /** Starts `count` worker threads. Returns null if `count` is less than 1 or allocation fails. */
-Team* startHelpers(int count) {
+Pool* startPool(int count) {
   if (count < 1) return nullptr;
-  Team* team = (Team*)malloc(sizeof(Team));
-  Helper* each = (Helper*)malloc(sizeof(Helper) * count);
-  if (!team || !each) return nullptr;
-  *team = Team{};
-  team->each = each;
+  Pool* pool = (Pool*)malloc(sizeof(Pool));
+  Worker* each = (Worker*)malloc(sizeof(Worker) * count);
+  if (!pool || !each) return nullptr;
+  *pool = Pool{};
+  pool->each = each;
   for (int i = 0; i < count; i++) {
-    each[i] = Helper{};
-    each[i].team = team;
+    each[i] = Worker{};
+    each[i].pool = pool;
     each[i].part = i + 1;
-    if (pthread_create(&each[i].thread, nullptr, help, &each[i]) != 0) break;
-    team->helpers++;
+    if (pthread_create(&each[i].thread, nullptr, runWorker, &each[i]) != 0) break;
+    pool->workers++;
   }
-  return team;
+  return pool;
 }
 
 /** The multithreaded version of `inParts`, which is documented in kernels.cc. */
 template <typename Work>
 void inParts(const Parts& parts, float* scratch, const Work& work) {
-  Team* const team = own;
+  Pool* const pool = own;
   const long steps = (parts.count + parts.step - 1) / parts.step;
-  const long worth = (long)parts.count * parts.cost / WORTH;
+  const long worth = (long)parts.count * parts.cost / MIN_THREAD_COST;
   const long most = worth < steps ? worth : steps;
-  const int among = !team ? 1 : most < team->helpers + 1 ? (int)most : team->helpers + 1;
+  const int among = !pool ? 1 : most < pool->workers + 1 ? (int)most : pool->workers + 1;
   if (among <= 1) {
     work(0, parts.count, scratch);
     return;
@@ -165,16 +165,16 @@ void inParts(const Parts& parts, float* scratch, const Work& work) {
       work(from, to < parts.count ? to : parts.count, scratch);
     }
   } const shared{parts, work, steps, among};
-  team->with = &shared;
-  team->work = [](const void* with, Helper* self) {
+  pool->with = &shared;
+  pool->work = [](const void* with, Worker* self) {
     const Shared& shared = *(const Shared*)with;
     shared.part(self->part, self->scratchOf(shared.parts.scratch));
   };
   own = nullptr;
-  team->call(among - 1);
+  pool->call(among - 1);
   shared.part(0, scratch);
-  team->awaitHelpers();
-  own = team;
+  pool->awaitWorkers();
+  own = pool;
 }
 
 }  // namespace

@@ -10,7 +10,7 @@ constexpr int WINDOWS = 4;
 /** Number of tiles processed at a time. With fewer the products are too small, and more do not fit in the cache. */
 constexpr int TILES = 48;
 /** Padding between the matrices of consecutive points, which avoids cache set conflicts. */
-constexpr int APART = 16;
+constexpr int PADDING = 16;
 
 /** Rounds `count` up to a multiple of the SIMD width. */
 inline int inVectors(int count) { return (count + LANES - 1) / LANES * LANES; }
@@ -95,14 +95,14 @@ inline void bothWays(const Vector (&square)[Step::FROM][Step::FROM], Vector (&in
 }
 
 /** A batch of images that reads as zero outside each image. */
-struct Pictures {
+struct Images {
   const float* at;
   int count, height, width, channels;
 
   /** Reads a SQUARE x SQUARE patch for one vector of channels. Lanes past the last channel hold arbitrary values. */
   template <int SQUARE>
-  inline void read(int picture, int top, int left, int channel, Vector (&into)[SQUARE][SQUARE]) const {
-    const long line = (long)width * channels, first = ((long)picture * height + top) * line + (long)left * channels + channel;
+  inline void read(int image, int top, int left, int channel, Vector (&into)[SQUARE][SQUARE]) const {
+    const long line = (long)width * channels, first = ((long)image * height + top) * line + (long)left * channels + channel;
     const long behind = (long)count * height * line - first;
     const bool isInside = top >= 0 && left >= 0 && top + SQUARE <= height && left + SQUARE <= width;
     if (isInside && behind >= (SQUARE - 1) * (line + channels) + LANES) {
@@ -125,52 +125,52 @@ struct Pictures {
 struct Tiling {
   int rows, columns;
   Tiling(int height, int width) : rows((height + WINDOWS - 1) / WINDOWS), columns((width + WINDOWS - 1) / WINDOWS) {}
-  int picture(int tile) const { return tile / (rows * columns); }
+  int image(int tile) const { return tile / (rows * columns); }
   int top(int tile) const { return tile / columns % rows * WINDOWS; }
   int left(int tile) const { return tile % columns * WINDOWS; }
 };
 
 /** Writes a transformed tile into the separate matrices of its points. */
 template <int SIDE>
-inline void scatter(const Vector (&values)[SIDE][SIDE], float* into, long apart) {
-  for (int p = 0; p < SIDE * SIDE; p++) store(into + p * apart, values[p / SIDE][p % SIDE]);
+inline void scatter(const Vector (&values)[SIDE][SIDE], float* into, long stride) {
+  for (int p = 0; p < SIDE * SIDE; p++) store(into + p * stride, values[p / SIDE][p % SIDE]);
 }
 
-/** Transforms a filter into panels for each point. If `turned` is set, it is rotated and its channels are swapped. */
+/** Transforms a filter into panels for each point. If `flipped` is set, it is rotated and its channels are swapped. */
 template <int TAPS>
-void spreadFilter(const float* filter, int channels, int outChannels, bool turned, float* panels, long apart) {
+void spreadFilter(const float* filter, int channels, int outChannels, bool flipped, float* panels, long stride) {
   constexpr int WIDTH = LANES * WIDE, SIDE = TAPS + WINDOWS - 1, POINTS = SIDE * SIDE;
-  const int wide = inVectors(outChannels), lines = turned ? outChannels : channels, line = turned ? channels : outChannels;
-  const Pictures taps{filter, TAPS * TAPS, 1, 1, lines * line};
+  const int wide = inVectors(outChannels), lines = flipped ? outChannels : channels, line = flipped ? channels : outChannels;
+  const Images taps{filter, TAPS * TAPS, 1, 1, lines * line};
   Vector square[TAPS][TAPS], values[SIDE][SIDE];
   for (int i = 0; i < lines; i++) {
     for (int j = 0; j < line; j += LANES) {
       for (int tap = 0; tap < TAPS * TAPS; tap++) {
-        const int from = turned ? TAPS * TAPS - 1 - tap : tap;
+        const int from = flipped ? TAPS * TAPS - 1 - tap : tap;
         Vector one[1][1];
         taps.read(from, 0, 0, i * line + j, one);
         square[tap / TAPS][tap % TAPS] = one[0][0];
       }
       bothWays<Valued<TAPS, SIDE>>(square, values);
       for (int l = 0; l < least(LANES, line - j); l++) {
-        const int channel = turned ? j + l : i, out = turned ? i : j + l;
+        const int channel = flipped ? j + l : i, out = flipped ? i : j + l;
         const int panel = out / WIDTH * WIDTH;
         float* into = panels + (long)panel * channels + channel * least(WIDTH, wide - panel) + out - panel;
-        for (int p = 0; p < POINTS; p++) into[p * apart] = values[p / SIDE][p % SIDE][l];
+        for (int p = 0; p < POINTS; p++) into[p * stride] = values[p / SIDE][p % SIDE][l];
       }
     }
   }
 }
 
 template <int TAPS>
-void convolveTiles(const Pictures& x, const float* filter, float* y, int outHeight, int outWidth, int outChannels, int top, int left,
-                   bool turned, const float* bias, bool relu, float* scratch) {
+void convolveTiles(const Images& x, const float* filter, float* y, int outHeight, int outWidth, int outChannels, int top, int left,
+                   bool flipped, const float* bias, bool relu, float* scratch) {
   constexpr int SIDE = TAPS + WINDOWS - 1, POINTS = SIDE * SIDE;
   const int depth = inVectors(x.channels), wide = inVectors(outChannels);
   const Tiling tiling(outHeight, outWidth);
-  const long perPoint = (long)x.channels * wide + APART, spread = (long)TILES * depth + APART, gathered = (long)TILES * wide + APART;
+  const long perPoint = (long)x.channels * wide + PADDING, spread = (long)TILES * depth + PADDING, gathered = (long)TILES * wide + PADDING;
   __builtin_memset(scratch, 0, sizeof(float) * POINTS * perPoint);
-  spreadFilter<TAPS>(filter, x.channels, outChannels, turned, scratch, perPoint);
+  spreadFilter<TAPS>(filter, x.channels, outChannels, flipped, scratch, perPoint);
   const Parts tiles{x.count * tiling.rows * tiling.columns, TILES, (long)POINTS * x.channels * outChannels,
                     POINTS * (spread + gathered) + (long)TILE_ROWS * x.channels};
   inParts(tiles, scratch + POINTS * perPoint, [&](int first, int last, float* own) {
@@ -181,7 +181,7 @@ void convolveTiles(const Pictures& x, const float* filter, float* y, int outHeig
       for (int i = 0; i < count; i++) {
         const int tile = from + i;
         for (int c = 0; c < x.channels; c += LANES) {
-          x.read(tiling.picture(tile), tiling.top(tile) - top, tiling.left(tile) - left, c, square);
+          x.read(tiling.image(tile), tiling.top(tile) - top, tiling.left(tile) - left, c, square);
           bothWays<Spread<SIDE>>(square, values);
           scatter(values, own + i * depth + c, spread);
         }
@@ -192,7 +192,7 @@ void convolveTiles(const Pictures& x, const float* filter, float* y, int outHeig
       }
       for (int i = 0; i < count; i++) {
         const int tile = from + i, row = tiling.top(tile), column = tiling.left(tile);
-        float* const corner = y + (((long)tiling.picture(tile) * outHeight + row) * outWidth + column) * outChannels;
+        float* const corner = y + (((long)tiling.image(tile) * outHeight + row) * outWidth + column) * outChannels;
         for (int c = 0; c < outChannels; c += LANES) {
           for (int p = 0; p < POINTS; p++) square[p / SIDE][p % SIDE] = load(products + p * gathered + i * wide + c);
           bothWays<Gathered<WINDOWS, SIDE>>(square, outputs);
@@ -210,32 +210,32 @@ void convolveTiles(const Pictures& x, const float* filter, float* y, int outHeig
 }
 
 template <int TAPS>
-void filterGradientTiles(const Pictures& x, const Pictures& dy, float* gradient, int top, int left, float* scratch) {
+void filterGradientTiles(const Images& x, const Images& dy, float* gradient, int top, int left, float* scratch) {
   constexpr int SIDE = TAPS + WINDOWS - 1, POINTS = SIDE * SIDE;
   const Tiling tiling(dy.height, dy.width);
   const int wide = inVectors(dy.channels), tiles = x.count * tiling.rows * tiling.columns;
-  const long errors = (long)TILES * wide + APART;
+  const long errors = (long)TILES * wide + PADDING;
   // Parallelize over channels, so that each entry sums the tiles in a fixed order.
   const auto scratchOf = [&](int depth) {
-    return POINTS * ((long)TILES * depth + APART + errors + (long)depth * wide + APART) + (long)TILES * wide + TILE_ROWS * TILES;
+    return POINTS * ((long)TILES * depth + PADDING + errors + (long)depth * wide + PADDING) + (long)TILES * wide + TILE_ROWS * TILES;
   };
   const Parts channels{x.channels, LANES, (long)POINTS * tiles * dy.channels, scratchOf(inVectors(x.channels))};
   inParts(channels, scratch, [&](int first, int last, float* own) {
     const int depth = inVectors(last - first);
-    const long spread = (long)TILES * depth + APART, perPoint = (long)depth * wide + APART;
+    const long spread = (long)TILES * depth + PADDING, perPoint = (long)depth * wide + PADDING;
     float *const valued = own + POINTS * spread, *const sums = valued + POINTS * errors, *const panels = sums + POINTS * perPoint;
     Vector square[SIDE][SIDE], values[SIDE][SIDE], given[WINDOWS][WINDOWS], outputs[TAPS][TAPS];
     for (int from = 0; from < tiles; from += TILES) {
       const int count = least(TILES, tiles - from);
       for (int i = 0; i < count; i++) {
-        const int tile = from + i, picture = tiling.picture(tile), row = tiling.top(tile), column = tiling.left(tile);
+        const int tile = from + i, image = tiling.image(tile), row = tiling.top(tile), column = tiling.left(tile);
         for (int c = first; c < last; c += LANES) {
-          x.read(picture, row - top, column - left, c, square);
+          x.read(image, row - top, column - left, c, square);
           bothWays<Spread<SIDE>>(square, values);
           scatter(values, own + i * depth + c - first, spread);
         }
         for (int c = 0; c < dy.channels; c += LANES) {
-          dy.read(picture, row, column, c, given);
+          dy.read(image, row, column, c, given);
           bothWays<Valued<WINDOWS, SIDE>>(given, values);
           scatter(values, valued + i * wide + c, errors);
         }
@@ -262,19 +262,19 @@ void filterGradientTiles(const Pictures& x, const Pictures& dy, float* gradient,
 
 /** The Winograd version of `convolve`, for 3 x 3 or 5 x 5 filters with stride 1. */
 KERNEL(convolveInTiles)(const float* x, const float* filter, float* y, int count, int height, int width, int channels, int taps,
-                        int outHeight, int outWidth, int outChannels, int top, int left, int turned, const float* bias, int relu,
+                        int outHeight, int outWidth, int outChannels, int top, int left, int flipped, const float* bias, int relu,
                         float* scratch) {
-  const Pictures pictures{x, count, height, width, channels};
+  const Images images{x, count, height, width, channels};
   const auto convolve = taps == 3 ? convolveTiles<3> : convolveTiles<5>;
-  convolve(pictures, filter, y, outHeight, outWidth, outChannels, top, left, turned != 0, bias, relu != 0, scratch);
+  convolve(images, filter, y, outHeight, outWidth, outChannels, top, left, flipped != 0, bias, relu != 0, scratch);
 }
 
 /** The Winograd version of `filterGradient`, for 3 x 3 or 5 x 5 filters with stride 1. */
 KERNEL(filterGradientInTiles)(const float* x, const float* dy, float* gradient, int count, int height, int width, int channels, int taps,
                               int outHeight, int outWidth, int outChannels, int top, int left, float* scratch) {
-  const Pictures pictures{x, count, height, width, channels}, errors{dy, count, outHeight, outWidth, outChannels};
+  const Images images{x, count, height, width, channels}, errors{dy, count, outHeight, outWidth, outChannels};
   const auto differentiate = taps == 3 ? filterGradientTiles<3> : filterGradientTiles<5>;
-  differentiate(pictures, errors, gradient, top, left, scratch);
+  differentiate(images, errors, gradient, top, left, scratch);
 }
 
 }  // namespace KERNEL_SET

@@ -53,14 +53,14 @@ export const tensorFlowKernels: Readonly<Record<string, Kernel>> = {
     ]);
   }),
 
-  NormaliseRows: kernel<'x' | 'gain' | 'bias', Epsilon>((tf, { x, gain, bias }, { epsilon }) => {
+  NormalizeRows: kernel<'x' | 'gain' | 'bias', Epsilon>((tf, { x, gain, bias }, { epsilon }) => {
     const centered = tf.hold(tf.op('Sub', [x, rowMeans(tf, x)]));
     const inverse = tf.hold(tf.op('Rsqrt', [tf.op('AddV2', [rowMeans(tf, tf.op('Square', [centered])), epsilon])]));
     const normal = tf.hold(tf.op('Mul', [centered, inverse]));
     const scaled = gain ? tf.op('Mul', [normal, gain]) : tf.op('Identity', [normal]);
     return [bias ? tf.op('BiasAdd', [scaled, bias]) : scaled, normal, inverse];
   }),
-  NormaliseRowsGradient: kernel<'gain' | 'bias' | 'dy' | 'saved0' | 'saved1'>(
+  NormalizeRowsGradient: kernel<'gain' | 'bias' | 'dy' | 'saved0' | 'saved1'>(
     (tf, { gain, bias, dy, saved0: normal, saved1: inverse }) => {
       const dGain = gain ? [tf.op('BiasAddGrad', [tf.op('Mul', [dy, normal])])] : [];
       const dBias = bias ? [tf.op('BiasAddGrad', [dy])] : [];

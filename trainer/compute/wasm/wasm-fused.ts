@@ -10,8 +10,8 @@ export const fusedKernels: Partial<Record<FusedOperation, { forward: KernelFunc;
   Attend: { forward: attention('attend', 1), gradient: attention('attendGradient', 2) },
   Gate: { forward: gate('gated'), gradient: gate('gatedGradient') },
   Rectify: { forward: rectification, gradient: rectificationGradient },
-  NormaliseRows: normalization('normaliseRows', 'normaliseRowsGradient'),
-  NormaliseColumns: normalization('normaliseColumns', 'normaliseColumnsGradient'),
+  NormalizeRows: normalization('normalizeRows', 'normalizeRowsGradient'),
+  NormalizeColumns: normalization('normalizeColumns', 'normalizeColumnsGradient'),
 };
 
 /** @param squares Number of length x length scratch matrices that the kernel needs. */

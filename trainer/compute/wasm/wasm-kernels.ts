@@ -48,7 +48,7 @@ const replacements: readonly [string, KernelFunc][] = [
   [DepthwiseConv2dNativeBackpropInput, depthwiseInputGradient],
   [UnsortedSegmentSum, segmentSum],
   [Identity, aliasingIdentity],
-  ['Orthogonalise', orthogonalization],
+  ['Orthogonalize', orthogonalization],
   ...Object.entries(fusedKernels).flatMap(([name, { forward, gradient }]): [string, KernelFunc][] => [
     [name, forward],
     [gradientKernelOf(name as FusedOperation), gradient],

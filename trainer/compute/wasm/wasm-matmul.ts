@@ -79,7 +79,7 @@ export const orthogonalization: KernelFunc = ({ inputs, attrs, backend: given })
   const y = backend.makeOutput(x.shape, 'float32');
   const scratch = scratchOf(4 * Math.min(rows, columns) ** 2 + PACKED_ENTRIES, backend);
   const [from, into] = [x, y].map((each) => addressOf(each, backend)) as [number, number];
-  kernels().orthogonalise(from, into, rows, columns, rounds, ...polynomial, scratch);
+  kernels().orthogonalize(from, into, rows, columns, rounds, ...polynomial, scratch);
   return y;
 };
 

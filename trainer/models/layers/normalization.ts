@@ -142,7 +142,7 @@ function normalized(matrix: Tensor, axis: 0 | 1, learned: readonly Tensor[], cal
   const { core, config } = call;
   const epsilon = config['epsilon'] as number;
   const inputs = { x: matrix, ...named(learned, config) };
-  const operation = axis === 0 ? 'NormaliseColumns' : 'NormaliseRows';
+  const operation = axis === 0 ? 'NormalizeColumns' : 'NormalizeRows';
   return fused(core, operation, inputs, { epsilon }) ?? scaled(composed(core, matrix, axis, epsilon), learned, call);
 }
 
