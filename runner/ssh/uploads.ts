@@ -3,7 +3,7 @@ import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ignore, { type Ignore } from 'ignore';
-import { decodeText } from '../../src/support/decode-text.ts';
+import { detectEncoding } from '../../src/support/decode-text.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
 import { packArchive } from './agent/archive.ts';
@@ -114,16 +114,10 @@ function parentRules(folder: string): Rules[] | null {
 
 function rulesIn(folder: string): Rules[] {
   const file = join(folder, '.gitignore');
-  return existsSync(file)
-    ? [
-        {
-          folder,
-          patterns: ignore({ ignorecase: false, allowRelativePaths: true }).add(
-            decodeText(readFileSync(file)) ?? readFileSync(file, 'latin1'),
-          ),
-        },
-      ]
-    : [];
+  if (!existsSync(file)) return [];
+  const bytes = readFileSync(file);
+  const text = new TextDecoder(detectEncoding(bytes, 'windows-1252')).decode(bytes);
+  return [{ folder, patterns: ignore({ ignorecase: false, allowRelativePaths: true }).add(text) }];
 }
 
 /** Returns null unless a path is ignored. The innermost rule that matches decides. */

@@ -1,19 +1,25 @@
-/** Number of leading bytes that `detectEncoding` needs. */
-export const ENCODING_HEAD_BYTES = 4;
+import { analyse } from 'chardet';
 
-export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
+/** Number of leading bytes by which `detectEncoding` recognizes UTF-16. */
+export const ENCODING_HEAD_BYTES = 4;
+/** chardet takes 0.3 s per megabyte, so it gets only this many bytes more, from the first one that is not ASCII. */
+const SAMPLE_BYTES = 1024;
+
+const UNICODE = ['utf-8', 'utf-16le', 'utf-16be'] as const;
+export type TextEncoding = (typeof UNICODE)[number] | 'windows-1252';
 
 /**
- * Detects the encoding of a text file from its first bytes. Windows tools save UTF-16, usually with a byte-order mark.
- * Without a mark, UTF-16 is recognized by the zero byte in the first character, which is always ASCII in JSON.
+ * Returns the form of Unicode that the start of a text file is in, with or without a byte-order mark.
+ *
+ * @param defaultEncoding the result for other bytes. A few accents are too little evidence to tell code pages apart.
  */
-export function detectEncoding(head: Uint8Array): TextEncoding {
-  const [first, second] = head;
-  if (first === 0xff && second === 0xfe) return 'utf-16le';
-  if (first === 0xfe && second === 0xff) return 'utf-16be';
-  if (head.length < 2) return 'utf-8';
-  if (first !== 0 && second === 0) return 'utf-16le';
-  return first === 0 && second !== 0 ? 'utf-16be' : 'utf-8';
+export function detectEncoding(head: Uint8Array, defaultEncoding: TextEncoding = 'utf-8'): TextEncoding {
+  const firstNonAscii = head.findIndex((byte) => byte > 0x7f);
+  // An even offset keeps UTF-16 aligned.
+  const from = Math.max(ENCODING_HEAD_BYTES, firstNonAscii & ~1);
+  const sample = Buffer.concat([head.subarray(0, ENCODING_HEAD_BYTES), head.subarray(from, from + SAMPLE_BYTES)]);
+  const matches = analyse(sample).flatMap(({ name }) => UNICODE.filter((form) => form === name.toLowerCase()));
+  return matches[0] ?? defaultEncoding;
 }
 
 /** Decodes a text file and strips its byte-order mark. Returns null if it is not valid UTF-8 or UTF-16. */

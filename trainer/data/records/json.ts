@@ -1,6 +1,6 @@
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
-import { fileText, NotUnicode } from '../tables/file-text.ts';
+import { fileText } from '../tables/file-text.ts';
 import { MAX_COLUMNS, tooWide } from '../tables/table-rows.ts';
 import { isObject, type RecordColumn, type RecordFile, type ValueType } from './records.ts';
 
@@ -100,17 +100,12 @@ async function* documentRecords(file: LargeFile, firstLine: string): AsyncGenera
 
 async function* linesOf(file: LargeFile): AsyncGenerator<string> {
   let rest = '';
-  try {
-    for await (const piece of fileText(file, false)) {
-      const lines = piece.split('\n');
-      lines[0] = rest + lines[0];
-      if (lines[0].length > MAX_JSON_CHARACTERS) throw tooLong(file);
-      rest = lines.pop()!;
-      yield* lines;
-    }
-  } catch (error) {
-    if (!(error instanceof NotUnicode)) throw error;
-    throw unreadable(file.path, 'encoding', 'the file is not UTF-8', 'save it as UTF-8');
+  for await (const piece of fileText(file)) {
+    const lines = piece.split('\n');
+    lines[0] = rest + lines[0];
+    if (lines[0].length > MAX_JSON_CHARACTERS) throw tooLong(file);
+    rest = lines.pop()!;
+    yield* lines;
   }
   yield rest;
 }

@@ -1,6 +1,7 @@
+import type { TextEncoding } from '../../../src/support/decode-text.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
-import { fileText, NotUnicode } from './file-text.ts';
+import { fileText, tableEncoding } from './file-text.ts';
 import { fitted, holdsNoData, misquoted, parseRows } from './parse-rows.ts';
 import { detectLayout, headerNotes, type TableLayout } from './table-layout.ts';
 import type { RowTaker, TableRows } from './table-rows.ts';
@@ -15,20 +16,12 @@ const MAX_ROW_CHARACTERS = 2 ** 24;
 
 /** Opens a delimited text file, such as CSV or TSV. Throws DATA_CORRUPT. */
 export async function openText(file: LargeFile): Promise<TableRows> {
-  try {
-    return await openEncoded(file, false);
-  } catch (error) {
-    if (!(error instanceof NotUnicode)) throw error;
-    return openEncoded(file, true);
-  }
-}
-
-async function openEncoded(file: LargeFile, legacy: boolean): Promise<TableRows> {
+  const encoding = await tableEncoding(file);
   let text = '';
   let whole = true;
   let size = HEAD_CHARACTERS;
   const hasFewLines = () => text.slice(0, size).split(/[\r\n]+/, HEAD_LINES).length < HEAD_LINES;
-  for await (const piece of fileText(file, legacy)) {
+  for await (const piece of fileText(file, encoding)) {
     text += piece;
     while (text.length >= size && size < MAX_HEAD_CHARACTERS && hasFewLines()) size *= 2;
     whole = text.length < size;
@@ -37,18 +30,18 @@ async function openEncoded(file: LargeFile, legacy: boolean): Promise<TableRows>
   if (text.trim() === '') throw unreadable(file.path, 'content', 'the file is empty', 'check the path');
   const form = detectLayout(file.path, text.slice(0, size), whole);
   const notes = headerNotes(form);
-  if (legacy) notes.push('the file is not valid Unicode, so it was read as Windows-1252');
+  if (encoding === 'windows-1252') notes.push('the file is not valid Unicode, so it was read as Windows-1252');
   return {
     ...form,
     head: form.rows,
     notes,
-    read: (take, options) => readText(file, legacy, form, take, options?.keepBlankRows ?? false),
+    read: (take, options) => readText(file, encoding, form, take, options?.keepBlankRows ?? false),
   };
 }
 
 async function readText(
   file: LargeFile,
-  legacy: boolean,
+  encoding: TextEncoding,
   form: TableLayout,
   take: RowTaker,
   keepBlankRows: boolean,
@@ -77,18 +70,12 @@ async function readText(
     if (rest.length > MAX_ROW_CHARACTERS || (whole && badQuote !== null)) throw misquoted(file.path, line);
     return true;
   };
-  try {
-    for await (const piece of fileText(file, legacy)) {
-      rest += piece.slice(start);
-      start = 0;
-      if (!takeRows(false)) return;
-    }
-    if (rest !== '') takeRows(true);
-  } catch (error) {
-    if (!(error instanceof NotUnicode)) throw error;
-    const problem = `the file starts as UTF-8 but uses another encoding after line ${line}`;
-    throw unreadable(file.path, 'encoding', problem, 'save it as UTF-8');
+  for await (const piece of fileText(file, encoding)) {
+    rest += piece.slice(start);
+    start = 0;
+    if (!takeRows(false)) return;
   }
+  if (rest !== '') takeRows(true);
 }
 
 function linesWithin(row: readonly string[], newline: string): number {

@@ -1,59 +1,66 @@
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { detectEncoding } from '../../../src/support/decode-text.ts';
+import { detectEncoding, type TextEncoding } from '../../../src/support/decode-text.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { fileChunks, unreadable } from '../read-file.ts';
 
-/** The usual legacy encoding in Western Europe and the Americas. It is a superset of Latin-1. */
-const LEGACY_ENCODING = 'windows-1252';
-
+/** The start of a table that decides its encoding. */
+const HEAD_BYTES = 2 ** 22;
 /** Bytes that are undefined in Windows-1252. If they occur, the file uses some other encoding. */
 const UNDEFINED_BYTES = /[\x81\x8d\x8f\x90\x9d]/;
 
-/** Thrown if a file is not valid Unicode, so that the caller can retry with the legacy encoding. */
-export class NotUnicode extends Error {}
+/** Returns the encoding of a table, which Excel on Windows saves as Windows-1252. Throws DATA_CORRUPT. */
+export async function tableEncoding(file: LargeFile): Promise<TextEncoding> {
+  const chunks: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of fileBytes(file)) {
+    chunks.push(chunk);
+    size += chunk.length;
+    if (size >= HEAD_BYTES) break;
+  }
+  const head = Buffer.concat(chunks);
+  const encoding = detectEncoding(head, 'windows-1252');
+  if (encoding === 'windows-1252' && isMostlyUtf8(head)) throw invalid(file, 'the file is UTF-8 but has invalid bytes');
+  return encoding;
+}
 
 /**
  * Yields the text of a file in chunks, on demand. Removes the byte order mark and decompresses gzip.
  *
- * @param legacy whether to decode the file as Windows-1252
- * @throws NotUnicode, DATA_CORRUPT
+ * @param encoding by default, the form of Unicode that the file starts in
+ * @throws DATA_CORRUPT
  */
-export async function* fileText(file: LargeFile, legacy: boolean): AsyncGenerator<string> {
+export async function* fileText(file: LargeFile, encoding?: TextEncoding): AsyncGenerator<string> {
   let decoder: InstanceType<typeof TextDecoder> | null = null;
-  let last: Uint8Array = new Uint8Array(0);
   try {
-    for await (const bytes of isGzipped(file) ? gunzipped(file) : fileChunks(file)) {
-      decoder ??= new TextDecoder(legacy ? LEGACY_ENCODING : detectEncoding(bytes), { fatal: true });
-      last = bytes;
+    for await (const bytes of fileBytes(file)) {
+      decoder ??= new TextDecoder(encoding ?? detectEncoding(bytes), { fatal: true });
       const text = decoder.decode(bytes, { stream: true });
-      if (legacy && UNDEFINED_BYTES.test(text)) throw unknownEncoding(file);
+      if (encoding === 'windows-1252' && UNDEFINED_BYTES.test(text)) {
+        throw invalid(file, 'the file is neither Unicode nor Windows-1252');
+      }
       yield text;
     }
     if (decoder !== null) yield decoder.decode();
   } catch (error) {
-    if (decoder !== null && error instanceof TypeError) throw isDamaged(last) ? damaged(file) : new NotUnicode();
-    throw error;
+    if (decoder === null || !(error instanceof TypeError)) throw error;
+    throw invalid(file, `the file has bytes that are not ${decoder.encoding.toUpperCase()}`);
   }
 }
 
-/** Whether most non-ASCII characters are valid UTF-8. If so, the file is damaged UTF-8 and not another encoding. */
-function isDamaged(bytes: Uint8Array): boolean {
-  const letters = new TextDecoder().decode(bytes).match(/[^\0-\x7f]/g) ?? [];
+/** Whether most non-ASCII characters are valid UTF-8, which Windows-1252 would garble. */
+function isMostlyUtf8(bytes: Buffer): boolean {
+  const letters = bytes.toString().match(/[^\0-\x7f]/g) ?? [];
   return letters.filter((letter) => letter !== '\ufffd').length > letters.length / 2;
 }
 
-function damaged(file: LargeFile): Error {
-  return unreadable(file.path, 'encoding', 'the file is UTF-8 but has invalid bytes', 'save it again as UTF-8');
+function invalid(file: LargeFile, problem: string): Error {
+  return unreadable(file.path, 'encoding', problem, 'save it as UTF-8');
 }
 
-function unknownEncoding(file: LargeFile): Error {
-  return unreadable(file.path, 'encoding', 'the file is neither Unicode nor Windows-1252', 'save it as UTF-8');
-}
-
-function isGzipped(file: LargeFile): boolean {
+function fileBytes(file: LargeFile): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
   const [first, second] = file.size < 2 ? [] : file.read(0, 2);
-  return first === 0x1f && second === 0x8b;
+  return first === 0x1f && second === 0x8b ? gunzipped(file) : fileChunks(file);
 }
 
 async function* gunzipped(file: LargeFile): AsyncGenerator<Uint8Array> {

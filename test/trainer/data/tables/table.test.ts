@@ -82,7 +82,19 @@ describe('a table', () => {
     expect(dataset.notes).toContainEqual(expect.stringContaining('Windows-1252'));
   });
 
+  it('is read as Windows-1252 if its only accents come late', async () => {
+    const body = written().replace(/.*\n/, '');
+    const text = written() + body.repeat(2 ** 19 / body.length) + body.replaceAll('apple', 'Äpfel');
+    const dataset = await openTable(new Uint8Array(Buffer.from(text, 'latin1')));
+    expect(dataset.preparation?.outputs).toEqual(['apple', 'pear', 'Äpfel']);
+  });
+
   it.each([
+    [
+      'that is UTF-8 but for one early byte',
+      Buffer.from(written().replace('apple', '\xff').replace('apple', 'Äpfel').replace('apple', 'Äpfel')),
+      'UTF-8',
+    ],
     [
       'that is damaged UTF-8',
       Buffer.from(`${written().replaceAll('apple', 'Äpfel')}1.5,\xff,1,apple\n`, 'utf8'),
