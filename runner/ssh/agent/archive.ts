@@ -1,46 +1,40 @@
-import {
-  lstatSync,
-  mkdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  symlinkSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
-import { dirname, join } from 'node:path';
-import { gunzipSync, gzipSync } from 'node:zlib';
-import { pack, unpack } from 'msgpackr';
+import { lstatSync, mkdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { createSync, extractSync, WriteEntry } from 'tar';
 
-/** The content of a symbolic link is its target, and that of a folder is null. */
-type Member = [name: string, mode: number, mtimeMs: number, content: Uint8Array | string | null];
-
-/** Packs files and empty folders, given the local path of each name, so that a host needs nothing but Node to unpack them. */
+/** Packs files, links and empty folders as gzipped tar, given the local path of each name. */
 export function packArchive(files: ReadonlyMap<string, string>): Uint8Array {
-  const members = [...files].map(([name, path]): Member => {
-    const stats = lstatSync(path);
-    const content = stats.isDirectory() ? null : stats.isSymbolicLink() ? readlinkSync(path) : readFileSync(path);
-    return [name, stats.mode, stats.mtimeMs, content];
+  // An archive needs at least one entry.
+  const entries = [['.', '.'] as const, ...files].map(([path, source]) => {
+    const stats = lstatSync(source);
+    if (stats.isDirectory()) return new WriteEntry({ path, type: 'Directory', mode: 0o777 });
+    if (stats.isSymbolicLink()) return new WriteEntry({ path, type: 'SymbolicLink', linkpath: readlinkSync(source) });
+    return new WriteEntry({ path, mode: stats.mode, mtime: stats.mtime }, readFileSync(source));
   });
-  return gzipSync(pack(members), { level: 1 });
+  // Without `preservePaths`, the name `a:b` would lose what looks like a drive.
+  return Buffer.concat([...createSync({ gzip: { level: 1 }, preservePaths: true }, entries)]);
 }
 
-/** Unpacks an archive. Returns the paths of the files that it has written. */
+/** Unpacks an archive of `packArchive`. Returns the paths of the files that it has written. */
 export function unpackArchive(file: string, folder: string, keeps = (_path: string) => false): string[] {
-  const members: Member[] = unpack(gunzipSync(readFileSync(file)));
+  const written: string[] = [];
   mkdirSync(folder, { recursive: true });
-  return members.flatMap(([name, mode, mtimeMs, content]) => {
-    const path = join(folder, name);
-    if (content === null && !lstatSync(path, { throwIfNoEntry: false })) mkdirSync(path, { recursive: true });
-    if (content === null || keeps(path)) return [];
-    mkdirSync(dirname(path), { recursive: true });
-    // Writing through an earlier link would change the file that it points to.
-    rmSync(path, { force: true });
-    if (typeof content === 'string') symlinkSync(content, path);
-    else {
-      writeFileSync(path, content, { mode });
-      utimesSync(path, new Date(), new Date(mtimeMs));
-    }
-    return path;
+  extractSync({
+    file,
+    cwd: folder,
+    strict: true,
+    // A user's link may point out of the folder, as to a data set, and a file may hold only zeros.
+    preservePaths: true,
+    maxDecompressionRatio: Number.POSITIVE_INFINITY,
+    filter(name, { type }) {
+      const path = join(folder, name);
+      if (type === 'Directory') return !lstatSync(path, { throwIfNoEntry: false });
+      if (keeps(path)) return false;
+      // Writing through an earlier link would change the file that it points to.
+      rmSync(path, { force: true });
+      written.push(path);
+      return true;
+    },
   });
+  return written;
 }

@@ -4,10 +4,12 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   rmSync,
   statSync,
   symlinkSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -62,6 +64,32 @@ test('an archive keeps modes, and never writes through a link', () => {
   unpackArchive(join(root, 'archive'), join(root, 'to'), (path) => path.endsWith('kept'));
   const texts = ['to/run.sh', 'to/kept', 'users/file'].map((name) => readFileSync(join(root, name), 'utf8'));
   expect([texts, statSync(join(root, 'to/run.sh')).mode & 0o777]).toEqual([['new', 'saved', 'mine'], 0o700]);
+});
+
+test('an archive keeps any name, empty folders, times, and links that point out of the folder', () => {
+  const names = ['@list', 'a:b', `${'long'.repeat(60)}/Möwe.py`];
+  write(Object.fromEntries(names.map((name) => [`from/${name}`, name])));
+  utimesSync(join(root, 'from/@list'), 1e9, 1e9);
+  mkdirSync(join(root, 'from/empty'));
+  symlinkSync('/data/images', join(root, 'from/absolute'));
+  symlinkSync('../images', join(root, 'from/relative'));
+  const { files, folders } = workingCopyOf(join(root, 'from'), []);
+  writeFileSync(join(root, 'archive'), packArchive(new Map([...folders, ...files])));
+  const to = (name: string) => join(root, 'to', name);
+  expect(unpackArchive(join(root, 'archive'), to('.'))).toEqual([...files.keys()].map(to));
+  expect(names.map((name) => readFileSync(to(name), 'utf8'))).toEqual(names);
+  expect([statSync(to('@list')).mtimeMs, readdirSync(to('empty'))]).toEqual([1e12, []]);
+  expect([readlinkSync(to('absolute')), readlinkSync(to('relative'))]).toEqual(['/data/images', '../images']);
+});
+
+test.each([
+  ['no files', {}],
+  ['a file of zeros', { 'from/zeros': '\0'.repeat(2 ** 24) }],
+])('an archive of %s is unpacked', (_, files) => {
+  mkdirSync(join(root, 'from'));
+  write(files);
+  writeFileSync(join(root, 'archive'), packArchive(workingCopyOf(join(root, 'from'), []).files));
+  expect(unpackArchive(join(root, 'archive'), join(root, 'to'))).toHaveLength(Object.keys(files).length);
 });
 
 test('an unpacking that was cut short neither keeps old code nor replaces saved files', () => {

@@ -1,9 +1,9 @@
 import { basename, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
+import { entriesSync } from 'tar';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { PublishedFile } from '../../../src/system/download.ts';
 import { type DownloadComponents, type DownloadOptions, fetchFromAny, isPresent, matches } from './download.ts';
-import { readTar } from './tar.ts';
 
 /** A published archive and the files to extract from it. */
 export interface PublishedArchive {
@@ -34,10 +34,7 @@ export async function downloadArchive(
   const packed = await fetchFromAny(components, archive, join(folder, archive.name), options);
   if (packed === null) return;
   const most = members.reduce((sum, { bytes }) => sum + bytes, MAX_OTHER_BYTES);
-  const contents = new Map<string, Uint8Array>();
-  for (const [path, content] of readTar(archive.name, unpack(archive.name, packed, most))) {
-    contents.set(basename(path), content);
-  }
+  const contents = unpack(archive.name, packed, most);
   for (const member of lacking) {
     const content = contents.get(member.name);
     if (!content || !matches(content, member)) {
@@ -47,14 +44,16 @@ export async function downloadArchive(
   }
 }
 
-function unpack(file: string, packed: Uint8Array, maxOutputLength: number): Uint8Array {
+/** Returns the regular files of a gzipped tar archive by their base names. */
+function unpack(file: string, packed: Uint8Array, maxOutputLength: number): Map<string, Uint8Array> {
   try {
-    return gunzipSync(packed, { maxOutputLength });
+    const entries = Iterator.from(entriesSync(gunzipSync(packed, { maxOutputLength }), { strict: true }));
+    return new Map(entries.filter(({ type }) => type === 'File').map((entry) => [basename(entry.path), entry.bytes()]));
   } catch (error) {
     throw corrupt(
       file,
-      'gzip',
-      `the archive cannot be decompressed (${error instanceof Error ? error.message : error})`,
+      'content',
+      `the archive cannot be unpacked (${error instanceof Error ? error.message : error})`,
     );
   }
 }

@@ -60,8 +60,9 @@ describe('downloadArchive', () => {
   it.each([
     ['two.bin', 'lacks a member', published({ 'folder/one.bin': contents['one.bin'] })],
     ['two.bin', 'holds another one', published({ 'one.bin': contents['one.bin'], 'two.bin': Buffer.from('tow') })],
-    ['gzip', 'is not packed', published({}, tarBytes(contents))],
-    ['gzip', 'unpacks to far more', published({}, gzipSync(Buffer.alloc(2 ** 21)))],
+    ['content', 'is not packed', published({}, tarBytes(contents))],
+    ['content', 'is cut short', published({}, gzipSync(tarBytes(contents).subarray(0, 2000)))],
+    ['content', 'unpacks to far more', published({}, gzipSync(Buffer.alloc(2 ** 21)))],
   ])('refuses by its %s an archive that %s', async (field, _, wrong) => {
     const failure = expect.objectContaining({ code: 'DATA_CORRUPT', file: 'all.tar.gz', field });
     await expect(download(wrong)).rejects.toEqual(expect.objectContaining({ failure }));
