@@ -1,17 +1,19 @@
 import { WebSocket } from 'ws';
 import { rootMessage } from '../../../../src/system/download.ts';
 import { type OpenWebSocket, WEBSOCKET_OPTIONS } from './connection.ts';
-import { proxyFor, tunnelTo } from './proxy-tunnel.ts';
+import { proxyFor, TunnelAgent } from './proxy-tunnel.ts';
 
 /** Opens a WebSocket, through the proxy of the environment if there is one. It is paused, so that no message is lost. */
 export async function openWebSocket(url: URL, signal: AbortSignal): Promise<OpenWebSocket> {
   signal.throwIfAborted();
   const proxy = proxyFor(url);
+  // The dial's signal may fire after the WebSocket has opened, and must then leave the tunnel alone.
+  const failure = new AbortController();
+  const agent = proxy && new TunnelAgent(proxy, { signal: failure.signal, noDelay: true });
   try {
-    const tunnel = proxy && (await tunnelTo(url, proxy, signal));
-    const options = { ...WEBSOCKET_OPTIONS, ...(tunnel && { createConnection: () => tunnel }) };
-    return await opened(new WebSocket(url, options), signal);
+    return await opened(new WebSocket(url, { ...WEBSOCKET_OPTIONS, ...(agent && { agent }) }), signal);
   } catch (error) {
+    failure.abort();
     const route = proxy === null ? '' : ` through the proxy ${proxy.origin}`;
     throw new Error(`cannot connect${route}: ${rootMessage(error)}`);
   }

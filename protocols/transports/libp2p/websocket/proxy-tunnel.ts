@@ -1,9 +1,7 @@
-import { once } from 'node:events';
-import { request as httpRequest, type IncomingMessage } from 'node:http';
-import { request as httpsRequest } from 'node:https';
-import { isIP, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { type Duplex, duplexPair } from 'node:stream';
 import { connect } from 'node:tls';
+import { HttpsProxyAgent } from 'https-proxy-agent';
 import { getProxyForUrl } from 'proxy-from-env';
 import { proxyIn, proxyRefusal } from '../../../../src/system/proxy.ts';
 
@@ -15,32 +13,16 @@ export function proxyFor(url: URL): URL | null {
   return proxy === '' ? null : new URL(proxy);
 }
 
-/** Returns a socket to the host of a WebSocket URL, through a CONNECT tunnel and with TLS if the URL asks for it. */
-export async function tunnelTo(url: URL, proxy: URL, signal: AbortSignal): Promise<Socket> {
-  const isSecure = url.protocol === 'wss:';
-  const authority = `${url.hostname}:${url.port || (isSecure ? 443 : 80)}`;
-  const credentials = Buffer.from(decodeURIComponent(`${proxy.username}:${proxy.password}`)).toString('base64');
-  const headers = { host: authority, ...(proxy.username && { 'proxy-authorization': `Basic ${credentials}` }) };
-  const request = proxy.protocol === 'https:' ? httpsRequest : httpRequest;
-  // Without `servername`, a proxy's certificate would be compared with the Host header.
-  const options = {
-    method: 'CONNECT',
-    path: authority,
-    headers,
-    servername: serverNameOf(proxy),
-    agent: false,
-    signal,
-  };
-  const [{ statusCode = 0 }, socket] = (await once(request(proxy.origin, options).end(), 'connect')) as [
-    IncomingMessage,
-    Socket,
-  ];
-  if (statusCode !== 200) {
-    socket.destroy();
-    throw new Error(`it ${proxyRefusal(statusCode)}`);
+/** An agent for CONNECT tunnels, which reports a proxy's refusal instead of passing it on as the server's answer. */
+export class TunnelAgent extends HttpsProxyAgent<string> {
+  override async connect(...[request, options]: Parameters<HttpsProxyAgent<string>['connect']>): Promise<Socket> {
+    let status = 0;
+    request.once('proxyConnect', ({ statusCode }) => (status = statusCode));
+    const socket = await super.connect(request, { ...options, secureEndpoint: false });
+    if (status !== 200) throw new Error(`it ${proxyRefusal(status)}`);
+    if (!options.secureEndpoint) return socket;
+    return connect({ socket: streamOf(socket), host: options.host, servername: options.servername });
   }
-  socket.setNoDelay();
-  return isSecure ? connect({ socket: streamOf(socket), host: hostOf(url), servername: serverNameOf(url) }) : socket;
 }
 
 /** Node's HTTP client drops a socket that has unread bytes, even those of a TLS handshake. A plain stream hides them. */
@@ -50,13 +32,4 @@ function streamOf(socket: Socket): Duplex {
   socket.on('error', () => stream.destroy());
   stream.on('close', () => (stream.writableFinished ? socket.destroySoon() : socket.destroy()));
   return stream;
-}
-
-function hostOf(url: URL): string {
-  return url.hostname.replace(/^\[|\]$/g, '');
-}
-
-/** TLS does not allow an IP address as the server name. */
-function serverNameOf(url: URL): string {
-  return isIP(hostOf(url)) === 0 ? url.hostname : '';
 }
