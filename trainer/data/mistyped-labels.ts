@@ -1,4 +1,4 @@
-import { editDistance } from '../../src/support/nearest-name.ts';
+import editDistance from 'damerau-levenshtein';
 import type { Dataset } from './dataset.ts';
 import { quoted } from './tables/wording.ts';
 
@@ -30,5 +30,5 @@ function resembles(rare: string, frequent: string): boolean {
   const { min, max } = LABEL_LENGTHS;
   const [shorter, longer] = [Math.min(rare.length, frequent.length), Math.max(rare.length, frequent.length)];
   if (longer < min || longer > max || longer - shorter > 1 || digitsOf(rare) !== digitsOf(frequent)) return false;
-  return editDistance(rare.toLowerCase(), frequent.toLowerCase()) <= 1;
+  return editDistance(rare.toLowerCase(), frequent.toLowerCase()).steps <= 1;
 }
