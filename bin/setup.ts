@@ -1,12 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { homedir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { Argument, Command } from 'commander';
-import { showDownloads } from '../runner/local/download-bar.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { MurmurError } from '../src/support/errors.ts';
-import { proxiedFetch } from '../src/system/proxied-fetch.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import type { NativeBackend } from '../trainer/compute/tensorflow/native-builds.ts';
 import { unsupportedGpuError } from '../trainer/machine/gpu-support.ts';
@@ -15,7 +12,6 @@ import { exitStatus } from './exit-status.ts';
 import { installTensorFlow } from './setup/install-tensorflow.ts';
 import { installWebGpu } from './setup/install-webgpu.ts';
 import { buildNativeKernels, hasNativeKernels } from './setup/native-kernels.ts';
-import { pipIndexUrl } from './setup/pip-config.ts';
 import { stopOnSignals } from './stop-on-signals.ts';
 
 interface SetupFlags {
@@ -58,17 +54,11 @@ async function install(backend: InstalledBackend): Promise<boolean> {
     const platform = `${process.platform}-${process.arch}`;
     const around = { clock: systemClock, platform, print, signal };
     if (backend === 'webgpu') await installWebGpu(around, tensorflowFolder());
-    else {
-      const indexUrl = () => pipIndexUrl(process.env, homedir());
-      await showDownloads(process.stderr, (onProgress) => {
-        const components = { ...around, fetch: proxiedFetch, env: process.env, indexUrl, onProgress };
-        return installTensorFlow(components, backend, tensorflowFolder());
-      });
-    }
+    else await installTensorFlow({ ...around, env: process.env }, backend, tensorflowFolder());
     return true;
   } catch (error) {
     if (!signal.aborted) throw error;
-    process.stderr.write('murmur: interrupted; run the same command again to resume the download\n');
+    process.stderr.write('murmur: interrupted; run the same command again to continue\n');
     return false;
   } finally {
     release();

@@ -3,15 +3,12 @@ import { mkdir, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import yauzl from 'yauzl';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
-import { type FetchComponents, fetchFile, rootMessage } from '../../src/system/download.ts';
+import type { Clock } from '../../src/system/clock.ts';
 import { type NativeBackend, nativeBuilds } from '../../trainer/compute/tensorflow/native-builds.ts';
 import { buildBinding, compiler } from './binding.ts';
-import { FileDraft } from './file-draft.ts';
 import { install, installPackages } from './installation.ts';
-import { locate } from './package-index.ts';
 import { runTool } from './tool.ts';
-import { type Wheel, wheelsOf } from './wheels.ts';
+import { downloadWheel, wheelsOf } from './wheels.ts';
 
 /** The files needed from the wheels: TensorFlow's C library, its headers and dependencies, and the CUDA libraries. */
 const wanted = [
@@ -26,20 +23,18 @@ const PACKAGE_VERSION = '4.22.0';
 const NAPI_HEADERS = 'node-api-headers';
 const NAPI_HEADERS_VERSION = '1.9.0';
 
-export interface InstallComponents extends FetchComponents {
+export interface InstallComponents {
+  readonly clock: Clock;
   readonly env: NodeJS.ProcessEnv;
   /** The operating system and architecture in Node's naming, such as `linux-x64`. */
   readonly platform: string;
-  /** Returns the package index. Called only if a download is needed. */
-  readonly indexUrl: () => Promise<URL>;
-  readonly onProgress: (file: string, bytes: number, total: number) => void;
   readonly print: (line: string) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * Installs a native backend under `root`, unless an intact installation exists. An interrupted download resumes on the
- * next call.
+ * Installs a native backend under `root`, unless an intact installation exists. The next call reuses the wheels that an
+ * interrupted one has downloaded.
  *
  * @throws BACKEND_UNAVAILABLE, DATA_CORRUPT, CONFIG_INVALID
  */
@@ -58,7 +53,7 @@ export async function installTensorFlow(
     // Check the compiler before the long download.
     await runTool(tool, ['--version'], root, signal);
     const downloads = join(root, 'downloads');
-    for (const wheel of wheels) await download(components, wheel, join(downloads, wheel.name));
+    for (const wheel of wheels) await downloadWheel(components, wheel, downloads);
     print(`installing ${packageName} ${PACKAGE_VERSION}`);
     await installPackages(packages, draft, signal);
     const packageFolder = join(draft, 'node_modules', packageName);
@@ -74,33 +69,6 @@ export async function installTensorFlow(
     const libraries = files.filter((file) => !file.endsWith('.h')).map((file) => join('deps', file));
     return [binding, ...libraries].map((file) => relative(draft, join(packageFolder, file)));
   });
-}
-
-async function download(components: InstallComponents, wheel: Wheel, path: string): Promise<void> {
-  const { fetch, signal } = components;
-  const draft = await FileDraft.open(path);
-  try {
-    const whole = draft.received === wheel.bytes;
-    const { url, headers } = whole
-      ? { url: path, headers: {} }
-      : await locate(fetch, await components.indexUrl(), wheel, signal);
-    // The first two parts of a wheel's name are the project and the version.
-    const name = wheel.name.split('-').slice(0, 2).join(' ');
-    const onProgress = (_: string, bytes: number, total: number) => components.onProgress(name, bytes, total);
-    const hint = 'try again, or set PIP_INDEX_URL to another package index';
-    await fetchFile(components, wheel, url, draft, { headers, onProgress, signal, hint });
-  } catch (error) {
-    if (signal.aborted || isFailure(error)) throw error;
-    const problem = `the download of ${wheel.name} was interrupted: ${rootMessage(error)}`;
-    throw new MurmurError({
-      code: 'BACKEND_UNAVAILABLE',
-      backend: 'tensorflow',
-      problem,
-      hint: 'run the command again to resume',
-    });
-  } finally {
-    await draft.close();
-  }
 }
 
 /** Extracts the needed files from a wheel whose checksum has been verified, and returns their paths. */

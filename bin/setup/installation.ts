@@ -1,9 +1,11 @@
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import { sha256OfFile } from './file-draft.ts';
 import { runTool } from './tool.ts';
 
 const RECORD = 'installation.json';
@@ -104,4 +106,11 @@ async function readRecord(path: string): Promise<z.infer<typeof recordSchema> | 
   } catch {
     return null;
   }
+}
+
+/** Returns a file's SHA-256 hash in hexadecimal. */
+export async function sha256OfFile(path: string): Promise<string> {
+  const hash = createHash('sha256');
+  await pipeline(createReadStream(path), hash);
+  return hash.digest('hex');
 }

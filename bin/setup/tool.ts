@@ -11,6 +11,8 @@ export interface Tool {
   readonly backend?: BackendName;
   /** The hint to show if the command is not found. */
   readonly hint: string;
+  /** The hint to show if the command fails. */
+  readonly failureHint?: string;
 }
 
 /**
@@ -33,7 +35,7 @@ export async function runTool(tool: Tool, args: readonly string[], folder: strin
     child.on('close', (status) => {
       if (status === 0) return resolve();
       const oneLine = output.trim().replaceAll(/\s*\n\s*/g, ' | ');
-      fail(`${tool.command} failed: ${oneLine}`, 'fix this error and try again');
+      fail(`${tool.command} failed: ${oneLine}`, tool.failureHint ?? 'fix this error and try again');
     });
   });
 }

@@ -1,23 +1,23 @@
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { MurmurError } from '../../src/support/errors.ts';
+import { formatBytes } from '../../src/support/format.ts';
 import type { PublishedFile } from '../../src/system/download.ts';
 import { type NativeBackend, nativeBuilds } from '../../trainer/compute/tensorflow/native-builds.ts';
+import { sha256OfFile } from './installation.ts';
+import { runTool } from './tool.ts';
 
 /** A Python wheel that contains native libraries. Its Python code is not used. */
-export interface Wheel extends PublishedFile {
-  /** The project's name on the package index. */
-  readonly project: string;
-}
+export type Wheel = PublishedFile;
 
 /** The smallest wheel that contains `libtensorflow_cc`. Later releases are no faster. */
 const cpuX64: Wheel = {
-  project: 'tensorflow-cpu',
   name: 'tensorflow_cpu-2.13.1-cp311-cp311-manylinux_2_17_x86_64.manylinux2014_x86_64.whl',
   bytes: 186_594_601,
   sha256: '87be6e61314b2c0fa062f71e26e41d6a17e162ffe4da72c820fe8f1fc94d97fe',
 };
 /** The same release as for GPUs, because releases before 2.16 have no wheels for this platform. */
 const cpuArm64: Wheel = {
-  project: 'tensorflow',
   name: 'tensorflow-2.18.1-cp312-cp312-manylinux_2_17_aarch64.manylinux2014_aarch64.whl',
   bytes: 231_996_787,
   sha256: '1ba52b9c06ab8102b31e50acfaf56899b923171e603c8942f2bfeb181d6bb59e',
@@ -28,7 +28,6 @@ const cpuArm64: Wheel = {
  */
 const gpuX64: readonly Wheel[] = [
   {
-    project: 'tensorflow',
     name: 'tensorflow-2.18.1-cp312-cp312-manylinux_2_17_x86_64.manylinux2014_x86_64.whl',
     bytes: 615_623_178,
     sha256: '442d2a774811789a8ad948e7286cb950fe3d87d3754e8cc6449d53b03dbfdaa6',
@@ -71,7 +70,40 @@ export function wheelsOf(backend: NativeBackend, platform: string): readonly Whe
   });
 }
 
+/**
+ * Downloads a wheel into a folder with pip, unless it is there with the right checksum.
+ *
+ * @throws BACKEND_UNAVAILABLE, DATA_CORRUPT
+ */
+export async function downloadWheel(
+  { print, signal }: { readonly print: (line: string) => void; readonly signal: AbortSignal },
+  { name, bytes, sha256 }: Wheel,
+  folder: string,
+): Promise<void> {
+  const file = join(folder, name);
+  const isIntact = async () => (await sha256OfFile(file).catch(() => null)) === sha256;
+  if (await isIntact()) return;
+  await mkdir(folder, { recursive: true });
+  await rm(file, { force: true });
+  const [, project, version, python, platform] = /^(\w+)-([\d.]+)-\D+(\d+)-\w+-(\w+)/.exec(name)!;
+  print(`downloading ${project} ${version} (${formatBytes(bytes)})`);
+  const copy = `or copy ${name} into ${folder}`;
+  const hint = `set PIP_INDEX_URL to another package index, ${copy}`;
+  const pip = { command: 'pip', hint: `install it (apt-get install python3-pip), ${copy}`, failureHint: hint };
+  const target = ['--only-binary=:all:', `--python-version=${python}`, `--platform=${platform}`];
+  const quietly = ['--quiet', '--no-input', '--no-cache-dir', '--disable-pip-version-check'];
+  await runTool(
+    pip,
+    ['download', '--no-deps', '--dest=.', ...target, ...quietly, `${project}==${version}`],
+    folder,
+    signal,
+  );
+  if (await isIntact()) return;
+  const problem = `pip did not download a file with the checksum ${sha256}`;
+  throw new MurmurError({ code: 'DATA_CORRUPT', file, field: 'sha256', problem, hint });
+}
+
 function cuda(part: string, version: string, bytes: number, sha256: string): Wheel {
   const name = `nvidia_${part}_cu12-${version}-py3-none-manylinux2014_x86_64.whl`;
-  return { project: `nvidia-${part.replaceAll('_', '-')}-cu12`, name, bytes, sha256 };
+  return { name, bytes, sha256 };
 }

@@ -16,8 +16,13 @@ test('requesting a native backend that is not installed fails with the command t
   expect(ended.stderr).toMatch(/^murmur: backend tensorflow-gpu: .*; run: murmur setup tensorflow --gpu$/m);
 });
 
-test('murmur setup uses the configured package index', async () => {
-  const index = await serve((_, response) => response.end('<html></html>'));
+test('murmur setup uses the configured package index', { tags: ['python'] }, async () => {
+  const requests: string[] = [];
+  const index = await serve(({ url }, response) => {
+    requests.push(url!);
+    response.writeHead(404).end();
+  });
+  vi.stubEnv('PIP_CONFIG_FILE', '/dev/null');
   vi.stubEnv('MURMUR_TENSORFLOW', workplace.path('nothing'));
   vi.stubEnv('PIP_INDEX_URL', index);
   vi.stubEnv('NO_PROXY', '127.0.0.1');
@@ -25,7 +30,8 @@ test('murmur setup uses the configured package index', async () => {
   vi.stubEnv('CXX', 'true');
   const ended = await workplace.run('setup', 'tensorflow');
   expect(ended.status).toBe(2);
-  expect(ended.stderr).toContain(`${index}tensorflow-cpu/: the index does not list tensorflow_cpu-`);
+  expect(requests).toEqual(['/tensorflow-cpu/']);
+  expect(ended.stderr).toMatch(/No matching distribution.*PIP_INDEX_URL.*copy tensorflow_cpu-.*whl/);
 });
 
 test('peers train on TensorFlow and finish with identical weights', needing(tensorflow), async () => {

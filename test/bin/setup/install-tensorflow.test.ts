@@ -1,30 +1,25 @@
 import { mkdir, mkdtemp, readdir, rm, utimes } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { installTensorFlow } from '../../../bin/setup/install-tensorflow.ts';
 import { wheelsOf } from '../../../bin/setup/wheels.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import type { NativeBackend } from '../../../trainer/compute/tensorflow/native-builds.ts';
 import { failureOf } from '../../support/failures.ts';
-import { httpServers } from '../../support/http-server.ts';
 
 let root: string;
-const serve = httpServers();
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), 'murmur-setup-'));
 });
 afterEach(() => rm(root, { recursive: true }));
 
-async function problemOf(given: { backend?: NativeBackend; platform?: string; compiler?: string; index?: string }) {
-  const { backend = 'tensorflow', platform = 'linux-x64', compiler = 'true', index = 'http://127.0.0.1:1/' } = given;
+async function problemOf(given: { backend?: NativeBackend; platform?: string; compiler?: string }) {
+  const { backend = 'tensorflow', platform = 'linux-x64', compiler = 'true' } = given;
   const components = {
-    fetch,
     clock: systemClock,
     env: { CXX: compiler },
     platform,
-    indexUrl: async () => new URL(index),
-    onProgress: () => {},
     print: () => {},
     signal: new AbortController().signal,
   };
@@ -63,20 +58,12 @@ describe('murmur setup tensorflow', () => {
     expect((await readdir(root)).sort()).toEqual(['.draft-new', 'cpu']);
   });
 
-  it('names the file that an index lacks, and how to use another index', async () => {
-    const index = await serve((_, response) => response.end('<html></html>'));
-    expect(await problemOf({ index })).toMatch(/does not list tensorflow_cpu-.*whl; .*PIP_INDEX_URL/);
-  });
-
-  it('keeps the partial file of an interrupted download', async () => {
-    const [wheel] = wheelsOf('tensorflow', 'linux-x64');
-    const index = await serve((request, response) => {
-      if (request.url!.endsWith('/')) return response.end(`<a href="${wheel!.name}">x</a>`);
-      response.writeHead(200, { 'content-length': wheel!.bytes });
-      response.write(Buffer.alloc(1000), () => response.destroy());
-    });
-    expect(await problemOf({ index })).toMatch(/was interrupted.*; run the command again to resume$/);
-    expect(await readdir(join(root, 'downloads'))).toEqual([wheel!.name]);
+  it('asks for pip, or for a copy of the wheel', async () => {
+    vi.stubEnv('PATH', root);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(await problemOf({ compiler: process.execPath })).toMatch(
+      /pip is not on the path; .*python3-pip.*copy tensorflow_cpu-.*whl into .*downloads$/,
+    );
   });
 });
 
@@ -88,9 +75,9 @@ describe('wheels', () => {
       ...wheelsOf('tensorflow-gpu', 'linux-x64'),
     ];
     expect(new Set(wheels.map(({ sha256 }) => sha256)).size).toBe(wheels.length);
-    for (const { project, name, bytes, sha256 } of wheels) {
+    for (const { name, bytes, sha256 } of wheels) {
       expect(sha256).toMatch(/^[0-9a-f]{64}$/);
-      expect(name.replaceAll('_', '-')).toMatch(new RegExp(`^${project}-[0-9.]+-[^/]+(x86-64|aarch64).whl$`));
+      expect(name).toMatch(/^\w+-[\d.]+-(cp|py)\d+-\w+-[\w.]+(x86_64|aarch64)\.whl$/);
       expect(bytes).toBeGreaterThan(500_000);
     }
   });

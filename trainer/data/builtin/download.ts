@@ -2,13 +2,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
-import {
-  type DownloadTarget,
-  type FetchComponents,
-  fetchFile,
-  type PublishedFile,
-  rootMessage,
-} from '../../../src/system/download.ts';
+import { type FetchComponents, fetchFile, type PublishedFile, rootMessage } from '../../../src/system/download.ts';
 
 const LOCAL_COPY_HINT = 'set data.path (or --data) to a folder that holds the files';
 const CORRUPT_HINT = `try again later, or ${LOCAL_COPY_HINT}`;
@@ -76,9 +70,7 @@ export async function fetchFromAny(
   for (const mirror of options.mirrors) {
     const url = `${mirror}${file.name}`;
     try {
-      const draft = new MemoryDraft(file.bytes);
-      await fetchFile(components, file, url, draft, { ...options, hint: CORRUPT_HINT });
-      return draft.content;
+      return await fetchFile(components, file, url, { ...options, hint: CORRUPT_HINT });
     } catch (error) {
       if (options.signal?.aborted) return null;
       // A configuration error would be the same for every mirror.
@@ -96,34 +88,6 @@ export async function fetchFromAny(
       hint: `the download failed (${problems.join(', ')}), so ${LOCAL_COPY_HINT}`,
     })
   );
-}
-
-/** An in-memory download buffer with the published size of the file. */
-class MemoryDraft implements DownloadTarget {
-  readonly #content: Uint8Array;
-  received = 0;
-
-  constructor(bytes: number) {
-    this.#content = new Uint8Array(bytes);
-  }
-
-  /** The bytes received so far. */
-  get content(): Uint8Array {
-    return this.#content.subarray(0, this.received);
-  }
-
-  async write(chunk: Uint8Array): Promise<void> {
-    this.#content.set(chunk, this.received);
-    this.received += chunk.length;
-  }
-
-  async clear(): Promise<void> {
-    this.received = 0;
-  }
-
-  async sha256(): Promise<string> {
-    return sha256(this.content);
-  }
 }
 
 /** Whether `content` has the published size and checksum. */
