@@ -1,8 +1,8 @@
 import { join } from 'node:path';
+import { mean } from 'd3-array';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, execCommand, onAllCores, readCachedOutput } from './commands.ts';
-import { mean } from './mean.ts';
 
 const STEPS = 1_500;
 /** Steps per second, which four peers on two cores can keep up. */
@@ -86,7 +86,7 @@ async function classTable(options: BenchmarkOptions): Promise<string | null> {
   const results = await Promise.all(runs.map(({ file }) => readCachedOutput<{ accuracy: number }>(file)));
   if (results.some(({ length }) => length === 0)) return null;
   const accuracyOf = (title: string) =>
-    mean(results.flatMap(([first], index) => (runs[index]!.title === title ? first!.accuracy : [])));
+    mean(results.flatMap(([first], index) => (runs[index]!.title === title ? first!.accuracy : [])))!;
   const titles = Object.keys(CLASS_RUNS);
   return markdownTable([
     ['classes split by peer', ...titles],

@@ -1,8 +1,8 @@
+import { mean } from 'd3-array';
 import { formatBytes } from '../src/support/format.ts';
 import { BYTES_PER_MBIT } from '../src/support/units.ts';
 import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
-import { mean } from './mean.ts';
 import { simulateNoisyLearners, simulateNoisyLoops } from './noise-swarms.ts';
 
 const HOMES = { peers: 8, stepMs: 20, latencyMs: 10, uplinkMbits: 10, downlinkMbits: 100 };
@@ -20,7 +20,7 @@ export const forwarding: Benchmark = {
     const rows = [['relay', 'own updates per second', 'uploaded per second', 'ratio', 'final weights']];
     for (const relay of [{}, { relayMbits: 1000 }]) {
       const result = await simulateNoisyLoops({ parameters: 4e6, steps: 500 }, { ...HOMES, ...relay });
-      const [published, sent] = [mean(result.publishedPerSecond), mean(result.sentPerSecond)];
+      const [published, sent] = [mean(result.publishedPerSecond)!, mean(result.sentPerSecond)!];
       const rates = [formatBytes(published), formatBytes(sent), (sent / published).toFixed(2)];
       rows.push(['relayMbits' in relay ? '1 Gbit/s' : 'none', ...rates, result.isOneModel ? 'identical' : 'different']);
     }
@@ -45,7 +45,7 @@ export const swarmSize: Benchmark = {
         SWARM_LINK,
       );
       console.log(`${peers} peers: at most ${useOf(Math.max(...sent))}`);
-      rows.push([String(peers), useOf(mean(sent)), useOf(Math.max(...sent)), isOneModel ? 'identical' : 'different']);
+      rows.push([String(peers), useOf(mean(sent)!), useOf(Math.max(...sent)), isOneModel ? 'identical' : 'different']);
     }
     return markdownTable(rows);
   },

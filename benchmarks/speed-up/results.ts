@@ -1,4 +1,4 @@
-import { mean } from '../mean.ts';
+import { mean } from 'd3-array';
 
 export const WORKLOAD_TITLES = {
   gpt: 'GPT, AdamW',
@@ -75,9 +75,9 @@ function iidSpeedUps(results: readonly Pick<SpeedUp, 'workload' | 'speed_up'>[])
 
 /** Returns the geometric mean over the IID workloads. */
 export function geometricMeanOf(results: readonly Pick<SpeedUp, 'workload' | 'speed_up'>[]): number {
-  return Math.exp(mean(iidSpeedUps(results).map(Math.log)));
+  return Math.exp(mean(iidSpeedUps(results).map(Math.log))!);
 }
 
 export function meanBits({ results }: Series): number | null {
-  return results[0]!.bits === undefined ? null : mean(results.map(({ bits }) => bits!));
+  return results[0]!.bits === undefined ? null : mean(results.map(({ bits }) => bits!))!;
 }

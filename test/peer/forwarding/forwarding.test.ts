@@ -1,6 +1,7 @@
 /** @module-tag slow */
+
+import { mean } from 'd3-array';
 import { expect, test } from 'vitest';
-import { mean } from '../../../benchmarks/mean.ts';
 import { simulateNoisyLearners, simulateNoisyLoops } from '../../../benchmarks/noise-swarms.ts';
 import type { BandwidthSettings } from '../../../protocols/transports/simulated/link-settings.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
@@ -44,8 +45,8 @@ test('eight homes upload each update once, and it is five times as large', async
   const direct = await simulateNoisyLoops(noise, homes);
   const forwarded = await simulateNoisyLoops(noise, { ...homes, relayMbits: 40 });
   expect(forwarded.isOneModel).toBe(true);
-  expect(mean(forwarded.sentPerSecond)).toBeLessThan(1.3 * mean(forwarded.publishedPerSecond));
-  expect(mean(forwarded.publishedPerSecond)).toBeGreaterThan(5 * mean(direct.publishedPerSecond));
+  expect(mean(forwarded.sentPerSecond)!).toBeLessThan(1.3 * mean(forwarded.publishedPerSecond)!);
+  expect(mean(forwarded.publishedPerSecond)!).toBeGreaterThan(5 * mean(direct.publishedPerSecond)!);
 });
 
 test('in gossip, no peer uploads more than its link carries', async () => {
@@ -53,7 +54,7 @@ test('in gossip, no peer uploads more than its link carries', async () => {
   const { sentPerSecond, isOneModel } = await simulateNoisyLearners({ parameters: 60_000, steps: 60 }, 18, link);
   expect(isOneModel).toBe(true);
   expect(Math.max(...sentPerSecond)).toBeLessThan(25_000);
-  expect(mean(sentPerSecond)).toBeGreaterThan(5_000);
+  expect(mean(sentPerSecond)!).toBeGreaterThan(5_000);
 });
 
 scenario('equal homes find no forwarder, and report their uplinks', {}, async (_, join) => {
