@@ -1,3 +1,4 @@
+import pLimit from 'p-limit';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { addressOf } from '../../protocols/transports/simulated/addresses.ts';
@@ -6,7 +7,6 @@ import type { VirtualMachine } from '../../runner/simulator/virtual-machine.ts';
 import { peerName } from '../../runner/simulator/virtual-peer.ts';
 import type { Coding } from '../../src/config/simulation.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
-import { Mutex } from '../../src/support/mutex.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import { type LogLevel, LoopLog } from '../process/loop-log.ts';
@@ -60,7 +60,7 @@ export class VirtualSidecar {
   readonly #components: VirtualSidecarComponents;
   readonly #place: VirtualPlace;
   readonly #client: VirtualClient;
-  readonly #mutex = new Mutex();
+  readonly #mutex = pLimit(1);
   #opened: Opened | null = null;
   #closed: Promise<void> | null = null;
 
@@ -80,9 +80,9 @@ export class VirtualSidecar {
   }
 
   request<Op extends Request['op']>(given: Request & { op: Op }): Promise<Responses[Op]> {
-    return this.#mutex
-      .run(async () => (this.#components.power.aborted ? {} : this.#serve(parseRequest(given))))
-      .finally(() => this.#components.power.aborted && new Promise(() => {})) as Promise<Responses[Op]>;
+    return this.#mutex(async () => (this.#components.power.aborted ? {} : this.#serve(parseRequest(given)))).finally(
+      () => this.#components.power.aborted && new Promise(() => {}),
+    ) as Promise<Responses[Op]>;
   }
 
   close(reason: string): Promise<void> {

@@ -1,3 +1,4 @@
+import pLimit from 'p-limit';
 import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
 import { type DecodedUpdate, FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
@@ -6,7 +7,6 @@ import type { Delta, Range } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { batchesOf } from '../../src/support/batches.ts';
-import { Mutex } from '../../src/support/mutex.ts';
 import { runAtOnce, runInSlices, type SlicedTask, timed } from '../../src/support/sliced-task.ts';
 import { type ByteStore, type CreateSpool, joinPieces, type ReadableBytes } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
@@ -107,7 +107,7 @@ export class AccumulatorHost implements UpdateReader {
   /** Decodes a frame on the pool, for the `read` that follows. Undefined for a small model. */
   readonly prepareFrame: ((bytes: Uint8Array) => Promise<void>) | undefined;
   /** Held by everything that changes the shared sum or reads all of it. */
-  readonly mutex = new Mutex();
+  readonly mutex = pLimit(1);
   /** Null if peers trust each other. */
   detector: PoisoningDetector | null = null;
   /** The number of snapshots that have replaced the shared sum. */
@@ -239,7 +239,7 @@ export class AccumulatorHost implements UpdateReader {
   /** Like `check`, without pauses and with a copy of the shared sum. */
   sumState(): Promise<SumCheck & { readonly values: Int32Array }> {
     const { sum } = this.accumulator;
-    return this.mutex.run(() => ({ ...runAtOnce(this.#snapshots.check(inlinePool)), values: sum.values.slice() }));
+    return this.mutex(() => ({ ...runAtOnce(this.#snapshots.check(inlinePool)), values: sum.values.slice() }));
   }
 
   *#absorb(arrived: readonly ArrivedFrame[]): SlicedTask<readonly Drift[]> {
@@ -289,7 +289,7 @@ export class AccumulatorHost implements UpdateReader {
 
   async *#streamCheckpoint(head: CheckpointHead, state: ClientState): AsyncGenerator<Uint8Array> {
     this.#longOperations++;
-    const release = await this.mutex.acquire();
+    const release = await new Promise<() => void>((acquired) => this.mutex(() => new Promise<void>(acquired)));
     try {
       for (const piece of this.#snapshots.checkpoint(head, state)) {
         yield piece;
@@ -302,12 +302,12 @@ export class AccumulatorHost implements UpdateReader {
   }
 
   #run<T>(task: SlicedTask<T>): Promise<T> {
-    return this.mutex.run(() => runInSlices(task, this.#components.pause));
+    return this.mutex(() => runInSlices(task, this.#components.pause));
   }
 
   #runLong<T>(operation: () => Promise<T>): Promise<T> {
     this.#longOperations++;
-    return this.mutex.run(operation).finally(() => this.#longOperations--);
+    return this.mutex(operation).finally(() => this.#longOperations--);
   }
 
   #timed<T>(coding: () => T): T {

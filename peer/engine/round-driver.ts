@@ -1,6 +1,6 @@
+import pLimit from 'p-limit';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { Mutex } from '../../src/support/mutex.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
@@ -61,7 +61,7 @@ export class RoundDriver {
   readonly #components: RoundDriverComponents;
   readonly #config: SwarmConfig;
   /** Held while the shared sum and the inbox must agree. */
-  readonly #mutex = new Mutex();
+  readonly #mutex = pLimit(1);
   /** Set once `run` has been called. */
   #background: AbortController | null = null;
   #work: BackgroundWork | null = null;
@@ -126,9 +126,9 @@ export class RoundDriver {
   /** Runs a task that publishes, while nothing else changes the shared sum. Its time counts as coding. */
   exclusively<T>(task: () => Promise<T>): Promise<T> {
     const { clock, host } = this.#components;
-    return this.#mutex.run(async () => {
+    return this.#mutex(async () => {
       const startMs = clock.nowMs();
-      const result = await host.mutex.run(task);
+      const result = await host.mutex(task);
       this.coded(clock.nowMs() - startMs);
       return result;
     });
@@ -206,7 +206,7 @@ export class RoundDriver {
   async absorb(acknowledges = true): Promise<void> {
     const { node, clock, host, checkpoints } = this.#components;
     const { exchange, reporter, identity, metrics } = node;
-    await this.#mutex.run(async () => {
+    await this.#mutex(async () => {
       const { origin } = identity;
       if (exchange.catchUp.ready) reporter.drifted(await exchange.catchUp.adopt());
       // The last checkpoint's shared sum has updates that will now be published again, so a resume would add them twice.

@@ -1,3 +1,4 @@
+import pLimit from 'p-limit';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { inlinePool } from '../../src/kernels/job-pool.ts';
 import { MethodStates } from '../../src/methods/method-states.ts';
@@ -5,7 +6,6 @@ import { requireRange } from '../../src/sum/fixed-point.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
-import { Mutex } from '../../src/support/mutex.ts';
 import { copyOfBytes } from '../../src/support/spool.ts';
 import type { AccumulatorClient, LearnerInfo } from '../accumulator/accumulator-client.ts';
 import { AccumulatorHost, type AccumulatorHostComponents } from '../accumulator/accumulator-host.ts';
@@ -55,7 +55,7 @@ export class HostedLearner {
   readonly #components: HostedLearnerComponents;
   readonly #config: SwarmConfig;
   readonly #best: BestWeights;
-  readonly #calls = new Mutex();
+  readonly #calls = pLimit(1);
   #started: { readonly traits: LearnerTraits; readonly guard: UpdateGuard } | null = null;
   /** The interval of `Learner.sharedRefreshes` in which the learner last got the shared sum. */
   #refreshedIn = -1;
@@ -91,7 +91,7 @@ export class HostedLearner {
     method: Method,
     ...[argument]: Parameters<LearnerRunner[Method]>
   ): Promise<ResultOf<Method>> {
-    return this.#calls.run(() => this.#components.send({ method, argument })) as Promise<ResultOf<Method>>;
+    return this.#calls(() => this.#components.send({ method, argument })) as Promise<ResultOf<Method>>;
   }
 
   /** Returns a copy of the shared sum if the learner needs a fresh one at this point of the compression schedule. */
@@ -117,19 +117,19 @@ export class HostedLearner {
   /** Returns the peers whose updates harm the model, or null unless the poisoning detector is due after this round. */
   async findHarmful(loss: number, samples: number): Promise<readonly PeerName[] | null> {
     const { detector, mutex } = this.host;
-    return detector?.onRoundEnd({ loss, samples }) ? mutex.run(() => detector.findHarmful()) : null;
+    return detector?.onRoundEnd({ loss, samples }) ? mutex(() => detector.findHarmful()) : null;
   }
 
   /** Undoes the recent updates of the peers that have been expelled. */
   async expel({ expelled, members }: RoundConditions): Promise<void> {
     const { detector, mutex } = this.host;
-    if (detector !== null) await mutex.run(() => detector.expel(expelled, members));
+    if (detector !== null) await mutex(() => detector.expel(expelled, members));
   }
 
   /** Scores a copy of the shared sum, so that the exchange goes on meanwhile. */
   async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores> {
     const { sum } = this.host.accumulator;
-    const { fingerprintHolds, ...scored } = await this.host.mutex.run(() => ({
+    const { fingerprintHolds, ...scored } = await this.host.mutex(() => ({
       ...sum.snapshot(),
       values: sum.values.slice(),
       fingerprintHolds: sum.isConsistent(),
@@ -150,11 +150,11 @@ export class HostedLearner {
   async rollBack(): Promise<void> {
     const { swarmSamples } = this.#best;
     const scores = await this.call('evaluate', { shared: await this.#readShared(), scope: 'subset', swarmSamples });
-    await this.host.mutex.run(() => this.#best.restoreIfBetterThan(scores.referenceLoss ?? scores.loss));
+    await this.host.mutex(() => this.#best.restoreIfBetterThan(scores.referenceLoss ?? scores.loss));
   }
 
   #readShared(): Promise<SharedCopy> {
-    return this.host.mutex.run(() => ({ sum: this.host.accumulator.sum.values.slice(), offset: this.#copyOffset() }));
+    return this.host.mutex(() => ({ sum: this.host.accumulator.sum.values.slice(), offset: this.#copyOffset() }));
   }
 
   #copyOffset(): Float32Array | null {

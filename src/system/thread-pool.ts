@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { BroadcastChannel, type MessagePort, Worker, workerData } from 'node:worker_threads';
+import pLimit from 'p-limit';
 import { inlinePool, type Job, type JobPool, type Steps } from '../kernels/job-pool.ts';
-import { Mutex } from '../support/mutex.ts';
 import type { SlicedTask } from '../support/sliced-task.ts';
 import { packViews, unpackViews } from './shared-views.ts';
 import { Staging } from './staging.ts';
@@ -116,7 +116,7 @@ function outputOf<Output>(outcome: Outcome): Output {
 
 class ThreadPool implements JobPool {
   readonly #threads: readonly Worker[];
-  readonly #mutex = new Mutex();
+  readonly #mutex = pLimit(1);
   readonly #gathering = new Map<string, Gathered>();
   readonly #running = new Map<number, RunningBatch>();
   readonly #channel: BroadcastChannel;
@@ -158,7 +158,7 @@ class ThreadPool implements JobPool {
     { prepare, conclude }: Steps<Item, Input, Output>,
   ): SlicedTask {
     for (let first = 0; first < items.length;) {
-      yield this.#mutex.run(async () => {
+      yield this.#mutex(async () => {
         const inputs = new Inputs(new Staging(this.#stagingBuffers));
         for (const item of items.slice(first, first + BATCH_JOBS * this.threads)) {
           inputs.add(prepare(item));
@@ -176,7 +176,7 @@ class ThreadPool implements JobPool {
   *exclusively<T>(task: SlicedTask<T>): SlicedTask<T> {
     for (;;) {
       let slice!: ReturnType<typeof task.next>;
-      yield this.#mutex.run(() => {
+      yield this.#mutex(() => {
         slice = task.next();
       });
       if (slice.done) return slice.value;

@@ -263,7 +263,7 @@ export class LoopEvaluation {
     timeout.cancel();
     signal.throwIfAborted();
     const source = { accumulator, weights, log: engine.node.exchange.log, layout: this.#model.trainable };
-    return host.mutex.run(() => runInSlices(writeWeightsAt(source, vector, this.region('evaluated')), pause));
+    return host.mutex(() => runInSlices(writeWeightsAt(source, vector, this.region('evaluated')), pause));
   }
 
   /** Returns the leader's shared tensors, or null if they cannot be had. */

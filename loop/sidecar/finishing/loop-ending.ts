@@ -124,7 +124,7 @@ export class LoopEnding {
     await awaitUpdates({ node, clock, rounds }, isCurrent, peers, signal);
     for (let index = 0; index < exchange.partitions; index++) {
       const range = partitionRange(index, exchange.partitions, layout.size);
-      if (!flusher.hasJump(range)) await accumulator.mutex.run(async () => weights.limitByLast(range));
+      if (!flusher.hasJump(range)) await accumulator.mutex(async () => weights.limitByLast(range));
     }
   }
 
@@ -133,7 +133,7 @@ export class LoopEnding {
     const { node, rounds } = engine;
     const isCurrent = (member: Member) => missingUpdates(node, member) === 0;
     await awaitUpdates({ node, clock, rounds }, isCurrent, this.#init.config.peers, signal);
-    if (tail.isPending) await accumulator.mutex.run(() => runInSlices(tail.apply(), pause));
+    if (tail.isPending) await accumulator.mutex(() => runInSlices(tail.apply(), pause));
   }
 
   /** Writes a checkpoint after an unexpected error. Returns false if there is no state folder, or nothing sound to save. */

@@ -55,7 +55,7 @@ export class LoopProbe {
     const request = new Promise<ProbeRequest | null>((resolve) => (this.#ask = resolve));
     const answer = this.#answer;
     this.#answer = null;
-    if (answer === null) this.#task = this.#host.mutex.run(() => this.#detect());
+    if (answer === null) this.#task = this.#host.mutex(() => this.#detect());
     else answer((this.#lastLosses = losses));
     return Promise.race([request, this.#task]);
   }

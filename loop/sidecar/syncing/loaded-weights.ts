@@ -102,7 +102,7 @@ export class LoadedWeights {
 
   #takeShare(): Promise<void> {
     const { engine, host, weights } = this.#components;
-    return host.mutex.run(async () => weights.moveTowardLast(this.#whole, 1 / engine.node.split.contributing()));
+    return host.mutex(async () => weights.moveTowardLast(this.#whole, 1 / engine.node.split.contributing()));
   }
 
   /** Returns false if some peer is not going to load. */
