@@ -18,7 +18,8 @@ export async function tableEncoding(file: LargeFile): Promise<TextEncoding> {
     size += chunk.length;
     if (size >= HEAD_BYTES) break;
   }
-  const head = Buffer.concat(chunks);
+  // An accent at the very end of a file would pass for the start of a UTF-8 character.
+  const head = Buffer.concat(size < HEAD_BYTES ? [...chunks, Buffer.from('\n')] : chunks);
   const encoding = detectEncoding(head, 'windows-1252');
   if (encoding === 'windows-1252' && isMostlyUtf8(head)) throw invalid(file, 'the file is UTF-8 but has invalid bytes');
   return encoding;

@@ -82,6 +82,11 @@ describe('a table', () => {
     expect(dataset.notes).toContainEqual(expect.stringContaining('Windows-1252'));
   });
 
+  it('is read as Windows-1252 if its last byte is its only accent', async () => {
+    const dataset = await openTable(new Uint8Array(Buffer.from(written().replace(/\w+\n$/, 'café'), 'latin1')));
+    expect(dataset.preparation?.outputs).toContain('café');
+  });
+
   it('is read as Windows-1252 if its only accents come late', async () => {
     const body = written().replace(/.*\n/, '');
     const text = written() + body.repeat(2 ** 19 / body.length) + body.replaceAll('apple', 'Äpfel');
