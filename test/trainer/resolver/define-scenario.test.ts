@@ -103,7 +103,7 @@ describe('a scenario', () => {
       'a strategy for peers that trust each other',
       { exchange: { strategy: 'dense', untrusted: true } },
       'exchange.untrusted',
-      /is not a setting of the strategy dense; set exchange.strategy to adaptive, partial or trellis/,
+      /is not a setting of the strategy dense, .*set exchange.strategy=adaptive/,
     ],
     [
       'more untrusted peers than one can watch',
