@@ -137,7 +137,7 @@ describe('files that are not read', () => {
     ['b.md', corpus, String],
     ['b.csv', corpus, String],
     ['b.jsonl', corpus, (text) => jsonLines([{ text }])],
-    ['b.txt', corpus, (text) => Buffer.from(text, 'utf16le').fill(1, 0, 2)],
+    ['b.txt', corpus, (text) => Buffer.from(text, 'utf16le').fill(1, 0, 4)],
     ['b.pdf', corpus, (text) => `%PDF\0${text}`],
     ['b.txt.gz', corpus, (text) => gzipSync(text, { level: 0 })],
     ['wiki_01', { wiki_00: text }, (text) => `\x01${text}`],
