@@ -1,8 +1,6 @@
-import { basename, join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
-import { entriesSync } from 'tar';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { join } from 'node:path';
 import type { PublishedFile } from '../../../src/system/download.ts';
+import { unreadable } from '../read-file.ts';
 import { type DownloadComponents, type DownloadOptions, fetchFromAny, isPresent, matches } from './download.ts';
 
 /** A published archive and the files to extract from it. */
@@ -34,30 +32,15 @@ export async function downloadArchive(
   const packed = await fetchFromAny(components, archive, join(folder, archive.name), options);
   if (packed === null) return;
   const most = members.reduce((sum, { bytes }) => sum + bytes, MAX_OTHER_BYTES);
-  const contents = unpack(archive.name, packed, most);
+  // Imported lazily, because most commands unpack nothing.
+  const { readTar } = await import('./tar.ts');
+  const contents = readTar(archive.name, packed, most);
   for (const member of lacking) {
     const content = contents.get(member.name);
     if (!content || !matches(content, member)) {
-      throw corrupt(archive.name, member.name, 'this member is missing or has the wrong checksum');
+      const problem = 'this member is missing or has the wrong checksum';
+      throw unreadable(archive.name, member.name, problem, 'download the file again');
     }
     await components.disk.replace(join(folder, member.name), content);
   }
-}
-
-/** Returns the regular files of a gzipped tar archive by their base names. */
-function unpack(file: string, packed: Uint8Array, maxOutputLength: number): Map<string, Uint8Array> {
-  try {
-    const entries = Iterator.from(entriesSync(gunzipSync(packed, { maxOutputLength }), { strict: true }));
-    return new Map(entries.filter(({ type }) => type === 'File').map((entry) => [basename(entry.path), entry.bytes()]));
-  } catch (error) {
-    throw corrupt(
-      file,
-      'content',
-      `the archive cannot be unpacked (${error instanceof Error ? error.message : error})`,
-    );
-  }
-}
-
-function corrupt(file: string, field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint: 'download the file again' });
 }
