@@ -1,12 +1,12 @@
 /** @module-tag root */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readdir, readFile, readlink, rm, symlink } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, readlink, rm, symlink } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { PYTHON } from '../run/python.ts';
 import { describeOnHosts } from '../support/hosts.ts';
-import { BuiltMurmur, builtModule, until } from './built-murmur.ts';
+import { BuiltMurmur, builtModule, until, wholeLines } from './built-murmur.ts';
 import { Cluster, loginOf } from './cluster.ts';
 import { noisyLoop } from './noisy-loop.ts';
 import { RUNS, sshCommand } from './sshd.ts';
@@ -80,6 +80,27 @@ describeOnHosts('murmur launch on lab machines', () => {
     await mkdir(workplace.path('first/.cache/murmuration/packages/0.1.0+abc'), { recursive: true });
     await clean(run!, '0.1.0+abc');
     expect(JSON.parse(await clean())).toEqual([]);
+  });
+
+  test('resumes a launch that release 6635c9e has stopped', async () => {
+    const sample = new URL('../released/launch-1-stopped/', import.meta.url);
+    for (const host of cluster.names)
+      await cp(new URL(host, sample), workplace.path(`${host}/${RUNS}`), { recursive: true });
+    await cp(new URL('run', sample), workplace.path('stopped'), { recursive: true });
+    const record = (await readFile(workplace.path('stopped/launch.json'), 'utf8'))
+      .replaceAll('/home/user', workplace.folder)
+      .replace('"ssh": "ssh"', `"ssh": ${JSON.stringify(sshCommand(workplace, cluster.hosts))}`);
+    await workplace.write('stopped/launch.json', record);
+    const launched = await cluster.launch('--resume=stopped', '--detach', 'stopped/manifest.json').ended;
+    expect(launched.status, launched.stderr).toBe(0);
+    const folder = launched.stdout.trim().split('\n').at(-1)!;
+    const { peers, fingerprintsEqual } = JSON.parse((await workplace.run('stop', folder, '--json')).stdout);
+    const events = wholeLines(await readFile(workplace.path(`${folder}/events.jsonl`), 'utf8')).map((line) =>
+      JSON.parse(line),
+    );
+    const restored = events.filter(({ type }) => type === 'restored').map(({ samples }) => samples);
+    expect([restored.toSorted(), fingerprintsEqual]).toEqual([[36_864, 45_056], true]);
+    expect(peers[0].samples + peers[1].samples).toBeGreaterThan(36_864 + 45_056);
   });
 
   test('restarts hosts on attach after a power cut, reports lost progress, and keeps results over a reboot', async () => {
