@@ -8,7 +8,7 @@ import {
 import { MAX_POSITION } from '../../src/codecs/slices.ts';
 import { outputAxes } from '../../src/compression/named/geometry.ts';
 import { concatenate, type TensorLayout, type TensorSpec } from '../../src/sum/tensor-layout.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 
 /** A pass over a larger model would take more updates than a frame can number. */
 export const MAX_PARAMETERS = 2 ** 35;
@@ -120,5 +120,5 @@ export function shapeText(shape: readonly number[]): string {
 }
 
 function invalid(problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+  return configError('model', problem, hint);
 }

@@ -4,7 +4,7 @@ import { streamingOf, updatesPerPass } from '../../peer/sync/stream-settings.ts'
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { defaultExchange, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { ModelLayout } from './model-layout.ts';
 
 /**
@@ -28,7 +28,7 @@ export function sidecarConfigOf(
 ): SwarmConfig {
   if (untrusted && peers > MAX_WATCHED) {
     const problem = `supports at most ${MAX_WATCHED} peers, because each peer monitors all others`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'untrusted', problem, hint: 'use fewer peers' });
+    throw configError('untrusted', problem, 'use fewer peers');
   }
   const exchange = { ...defaultExchange, partitions: updatesPerPass(trainable) };
   const largestPartition = Math.ceil(trainable.size / exchange.partitions);

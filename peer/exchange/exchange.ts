@@ -1,4 +1,4 @@
-import { MIN_PROGRESS_BYTES, type Network } from '../../protocols/network.ts';
+import { MIN_PROGRESS_BYTES, type Network, streamClosed } from '../../protocols/network.ts';
 import { PIECE_BYTES } from '../../protocols/snapshot/constants.ts';
 import { SnapshotSource } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
@@ -12,7 +12,7 @@ import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { isFailure } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { ArrivedFrame, PublishedFrame } from '../accumulator/update-frames.ts';
@@ -299,11 +299,7 @@ export class Exchange {
         reporter.warnOfFailure(error, 'cannot write a snapshot for a peer that is catching up');
       }
       if (this.#accumulatorRuns) throw error;
-      throw new MurmurError({
-        code: 'STREAM_CLOSED',
-        peer: identity.peer,
-        problem: 'cannot send a snapshot while shutting down',
-      });
+      throw streamClosed(identity.peer, 'cannot send a snapshot while shutting down');
     }
   }
 }

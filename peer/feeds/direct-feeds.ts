@@ -3,7 +3,7 @@ import type { Network } from '../../protocols/network.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
-import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
+import { abortWhen, firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { whileLive } from '../membership/failure-detector.ts';
 import type { Members } from '../membership/members.ts';
@@ -166,7 +166,7 @@ export class DirectFeeds implements Feeds {
     };
     const mayRest = source === owner;
     const isOutdated = () => this.#hasBetterSource(owner, source);
-    void this.#closeWhen(isOutdated, end);
+    void abortWhen(isOutdated, this.#members.changes, end);
     const onUpdates = () => {
       hasDelivered = true;
       if (isOutdated()) end.abort();
@@ -182,10 +182,11 @@ export class DirectFeeds implements Feeds {
     const routes = this.#routes;
     const end = linkedAbort(this.#stop.signal);
     this.#open.set(end, source);
-    void this.#closeWhen(() => {
+    const isOutdated = () => {
       routes.checkProgress(owner);
       return routes.forwarderOf(owner) !== source;
-    }, end);
+    };
+    void abortWhen(isOutdated, this.#members.changes, end);
     const onCaughtUp = () => {
       if (end.signal.aborted) return;
       this.#caughtUp.add(owner);
@@ -204,10 +205,5 @@ export class DirectFeeds implements Feeds {
 
   #hasBetterSource(owner: PeerName, source: PeerName): boolean {
     return (source !== owner && this.#isReachable(owner)) || this.#routes.forwarderOf(owner) !== null;
-  }
-
-  async #closeWhen(condition: () => boolean, end: AbortController): Promise<void> {
-    while (!end.signal.aborted && !condition()) await this.#members.changes.wait(end.signal);
-    end.abort();
   }
 }

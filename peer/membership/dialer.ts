@@ -1,6 +1,7 @@
 import type { Network } from '../../protocols/network.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type FailureCode, isFailure } from '../../src/support/errors.ts';
+import { setNewest } from '../../src/support/set-newest.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { MAX_MEMBERS, type Members } from './members.ts';
@@ -104,7 +105,7 @@ export class Dialer {
   /** Connects to the peer at an address, which may be this peer. Throws the same errors as `Network.dial`. */
   async reach(address: string, signal?: AbortSignal): Promise<PeerName> {
     const peer = await this.#network.dial(address, signal);
-    remember(this.#found, address, peer);
+    setNewest(this.#found, address, peer, MAX_REMEMBERED);
     return peer;
   }
 
@@ -145,7 +146,7 @@ export class Dialer {
    */
   #recordFailure(peer: PeerName, startMs: number): void {
     const sinceMs = this.#failed.get(peer) ?? startMs + RELAYED_AFTER_MS;
-    remember(this.#failed, peer, sinceMs);
+    setNewest(this.#failed, peer, sinceMs, MAX_REMEMBERED);
     this.#members.unreachable(peer);
     if (this.#outOfReach.has(peer) || !this.#members.isLive(peer) || this.#members.lastMessageMs(peer)! <= sinceMs)
       return;
@@ -169,11 +170,4 @@ async function failureOf(action: Promise<unknown>): Promise<FailureCode | null> 
     if (!isFailure(error)) throw error;
     return error.code;
   }
-}
-
-/** Stores an entry as the newest in the map, and evicts the oldest if the map is full. */
-function remember<T>(known: Map<string, T>, name: string, value: T): void {
-  known.delete(name);
-  known.set(name, value);
-  if (known.size > MAX_REMEMBERED) known.delete(known.keys().next().value!);
 }

@@ -1,7 +1,7 @@
 import { STATUS_MAX_INTERVAL_MS } from '../../protocols/status/constants.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
-import type { Notifier } from '../../src/support/notifier.ts';
+import { abortWhen, type Notifier } from '../../src/support/notifier.ts';
 
 /** A peer is suspected to have failed after this many maximum status intervals without a message. */
 const SILENT_INTERVALS = 3;
@@ -119,10 +119,6 @@ export function whileLive(
   signal: AbortSignal,
 ): AbortController {
   const end = linkedAbort(signal);
-  const watch = async () => {
-    while (!end.signal.aborted && members.isLive(source)) await members.changes.wait(end.signal);
-    end.abort();
-  };
-  void watch();
+  void abortWhen(() => !members.isLive(source), members.changes, end);
   return end;
 }

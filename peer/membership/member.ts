@@ -25,23 +25,15 @@ export type MemberChange = 'joined' | 'silent' | 'back' | 'left';
 /**
  * States in which a peer counts as contributing to the shared sum. `finishing` is included, or else the last peers to
  * stop would scale their steps as if they were training alone.
- */
-const CONTRIBUTING: readonly PeerState[] = ['ready', 'training', 'finishing'];
-
-/**
- * States in which other peers' rounds may wait for a peer. `ready` is included because such a peer starts a moment
+ *
+ * Other peers' rounds may wait for a peer in these states. `ready` is included because such a peer starts a moment
  * after the first one, and updates would otherwise saturate slow links before all peers are training.
  */
-const AWAITED: readonly PeerState[] = ['ready', 'training', 'finishing'];
+const CONTRIBUTING: readonly PeerState[] = ['ready', 'training', 'finishing'];
 
 /** Returns whether a live peer with this status contributes to the shared sum. */
 export function contributes(status: Status | null): boolean {
   return status !== null && CONTRIBUTING.includes(status.state);
-}
-
-/** Returns whether other peers' rounds may wait for a peer with this status. */
-export function isAwaited(status: Status | null): boolean {
-  return status !== null && AWAITED.includes(status.state);
 }
 
 /** Orders members by what they can upload, highest first. Those that have not measured it come last. */

@@ -4,10 +4,10 @@ import { ringPosition } from '../../protocols/updates/scope.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import { setNewest } from '../../src/support/set-newest.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { FailureDetector, MAX_CHECK_GAP_MS, STALLED_AFTER_MS } from './failure-detector.ts';
-import { contributes, isAwaited, isCurrentStatus, type Member, type MemberChange, pastWith } from './member.ts';
-import { UnmetPeers } from './unmet-peers.ts';
+import { contributes, isCurrentStatus, type Member, type MemberChange, pastWith } from './member.ts';
 
 /** Maximum number of members, including departed ones, whose samples still count toward the total. */
 export const MAX_MEMBERS = MAX_PEERS;
@@ -31,7 +31,11 @@ export class Members {
   readonly #clock: Clock;
   readonly #startMs: number;
   readonly #members = new Map<PeerName, Member>();
-  readonly #unmetPeers = new UnmetPeers();
+  /**
+   * The latest status message of each peer that has not completed the handshake, without its large version vector. Anyone
+   * can invent names, so these peers are not members yet.
+   */
+  readonly #unmetPeers = new Map<PeerName, { readonly status: Status; readonly receivedAtMs: number }>();
   #timesLost = 0;
   /** Time of the last failure check, or null before the first. */
   #lastCheckMs: number | null = null;
@@ -87,7 +91,7 @@ export class Members {
 
   /** Returns whether rounds should wait for a peer: it is active, and in an awaited state. */
   isAwaited(name: PeerName): boolean {
-    return this.isActive(name) && isAwaited(this.#members.get(name)!.status);
+    return this.isActive(name) && contributes(this.#members.get(name)!.status);
   }
 
   live(): Member[] {
@@ -128,8 +132,9 @@ export class Members {
     // In gossip, a handshake can end after the peer has announced its departure, and no closed connection would undo a
     // revival. A peer that has restarted is revived by its next status.
     if (!this.#byGossip || member.status?.state !== 'left') this.#revive(member);
-    const status = this.#unmetPeers.take(name);
-    if (status !== undefined) this.onStatus(name, status);
+    const held = this.#unmetPeers.get(name);
+    this.#unmetPeers.delete(name);
+    if (held !== undefined) this.onStatus(name, held.status);
     this.changes.notify();
     return true;
   }
@@ -150,7 +155,7 @@ export class Members {
     const isWelcome = this.#byGossip && status.state !== 'left' && this.#members.size < MAX_MEMBERS;
     const member = this.#members.get(name) ?? (isWelcome ? this.#add(name) : undefined);
     if (member === undefined) {
-      this.#unmetPeers.note(name, status, this.#ageMs);
+      setNewest(this.#unmetPeers, name, { status: { ...status, vector: null }, receivedAtMs: this.#ageMs }, MAX_PEERS);
       return;
     }
     member.failureDetector.recordClockSample(this.#clock.nowMs(), status.sentAtMs);
@@ -220,7 +225,8 @@ export class Members {
     if (held === undefined || held.status.state === 'left') return false;
     if (this.#ageMs - held.receivedAtMs > this.#intervalMs || this.#unmetMembers() >= MAX_UNMET) return false;
     this.#add(name);
-    this.onStatus(name, this.#unmetPeers.take(name)!);
+    this.#unmetPeers.delete(name);
+    this.onStatus(name, held.status);
     return true;
   }
 

@@ -1,5 +1,6 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Rate, RateLimit } from '../../src/support/rate-limit.ts';
+import { setNewest } from '../../src/support/set-newest.ts';
 import type { Clock } from '../../src/system/clock.ts';
 
 /** Tolerated rate of invalid messages per peer. Random corruption happens, but far less often than this. */
@@ -45,11 +46,7 @@ export class PeerBans {
   #record(peer: PeerName, limit: RateLimit): boolean {
     const nowMs = this.#clock.nowMs();
     if (this.isBanned(peer) || limit.allows(peer, nowMs)) return false;
-    this.#bannedUntilMs.delete(peer);
-    this.#bannedUntilMs.set(peer, nowMs + BAN_MS);
-    if (this.#bannedUntilMs.size > MAX_BANNED) {
-      this.#bannedUntilMs.delete(this.#bannedUntilMs.keys().next().value!);
-    }
+    setNewest(this.#bannedUntilMs, peer, nowMs + BAN_MS, MAX_BANNED);
     return true;
   }
 }

@@ -91,10 +91,7 @@ export class PeerConflicts {
     const precedes = (member: Member) => trains(member) || (member.status!.state !== 'finishing' && member.name < self);
     const rivals = live.filter((member) => member.status?.shard === shard.number && precedes(member));
     if (rivals.length === 0) return true;
-    const free = freeShards(
-      live.map(({ status }) => status?.shard),
-      planned,
-    );
+    const free = freeShards(live, planned);
     if (free.length === 0) return true;
     for (const { name, status } of rivals) {
       const seenMs = this.#seenMs.get(name) ?? clock.nowMs();

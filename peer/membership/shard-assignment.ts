@@ -2,6 +2,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { startupTimeoutMs } from './bootstrap.ts';
+import type { Member } from './member.ts';
 import type { Members } from './members.ts';
 
 /**
@@ -56,16 +57,14 @@ export async function agreeOnShard(
   for (const timeout of [deadline, discovery]) timeout.cancel();
   const others = members.live().filter(({ status }) => status !== null && status.shard === null);
   const turn = [self, ...others.map(({ name }) => name)].sort().indexOf(self);
-  const free = freeShards(
-    members.live().map(({ status }) => status?.shard),
-    planned,
-  );
+  const free = freeShards(members.live(), planned);
   // If there are more peers than planned, shards are reused.
   return free[turn] ?? turn % planned;
 }
 
-/** Returns the shard indices that are not in `taken`. */
-export function freeShards(taken: readonly (number | null | undefined)[], planned: number): number[] {
+/** Returns the shard indices that none of `holders` has announced. */
+export function freeShards(holders: readonly Member[], planned: number): number[] {
+  const taken = holders.map(({ status }) => status?.shard);
   const shards = Array.from({ length: planned }, (_, shard) => shard);
   return shards.filter((shard) => !taken.includes(shard));
 }

@@ -1,3 +1,4 @@
+import { MovingAverage } from '../../src/support/moving-average.ts';
 import type { Quantiles } from '../events/events.ts';
 
 /** When a frame was published, by the publisher's clock, and how long its values had waited in the residual. */
@@ -23,12 +24,12 @@ const MAX_GROWTH = 3;
 export class DelayMeter {
   readonly #ages = new Float64Array(MAX_AGES);
   #applied = 0;
-  #delayMs: number | null = null;
-  #roundMs: number | null = null;
+  readonly #delayMs = new MovingAverage(SMOOTHING);
+  readonly #roundMs = new MovingAverage(SMOOTHING);
 
   applied({ publishedAtMs, residualMs }: FrameTimes, nowMs: number): void {
     const delayMs = Math.max(0, nowMs - publishedAtMs);
-    this.#delayMs = average(this.#delayMs, Math.min(delayMs, MAX_GROWTH * (this.#delayMs ?? 0) + FIRST_DELAY_MS));
+    this.#delayMs.add(Math.min(delayMs, MAX_GROWTH * this.delayMs + FIRST_DELAY_MS));
     this.#ages[this.#applied++ % MAX_AGES] = delayMs + residualMs;
   }
 
@@ -36,11 +37,11 @@ export class DelayMeter {
    * The mean time between another peer publishing an update and this peer applying it, or 0 before the first update.
    */
   get delayMs(): number {
-    return this.#delayMs ?? 0;
+    return this.#delayMs.value ?? 0;
   }
 
   round(durationMs: number): void {
-    this.#roundMs = average(this.#roundMs, durationMs);
+    this.#roundMs.add(durationMs);
   }
 
   /**
@@ -48,7 +49,7 @@ export class DelayMeter {
    * delay of incoming updates serves as an estimate for outgoing ones.
    */
   delayRounds(): number {
-    return this.#delayMs === null || !this.#roundMs ? 1 : 1 + this.#delayMs / this.#roundMs;
+    return this.#roundMs.value ? 1 + this.delayMs / this.#roundMs.value : 1;
   }
 
   /** Returns the age quantiles of recently applied updates in seconds, or null before the first update. */
@@ -58,8 +59,4 @@ export class DelayMeter {
     const quantile = (share: number) => ages[Math.min(ages.length - 1, Math.floor(share * ages.length))]! / 1000;
     return { p50: quantile(0.5), p99: quantile(0.99) };
   }
-}
-
-function average(old: number | null, value: number): number {
-  return old === null ? value : old + SMOOTHING * (value - old);
 }

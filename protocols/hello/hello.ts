@@ -3,7 +3,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { RateLimit } from '../../src/support/rate-limit.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import type { Network } from '../network.ts';
+import { type Network, streamClosed } from '../network.ts';
 import { HELLO_MAX_BYTES, HELLO_PROTOCOL, HELLO_RATE, HELLO_TIMEOUT_MS } from './constants.ts';
 import { decodeHello, differingSections, encodeHello, type Greeting, jobDigest, OWN_VERSION } from './messages.ts';
 
@@ -104,11 +104,7 @@ export async function fetchGreeting({ network, clock }: HelloComponents, peer: P
       const hint = 'install the same version on every machine';
       throw new MurmurError({ code: 'MANIFEST_MISMATCH', peer, sections: ['murmuration'], problem, hint });
     }
-    throw new MurmurError({
-      code: 'STREAM_CLOSED',
-      peer,
-      problem: 'closed the stream before completing the handshake',
-    });
+    throw streamClosed(peer, 'closed the stream before completing the handshake');
   } catch (error) {
     if (!timedOut) throw error;
     throw new MurmurError({

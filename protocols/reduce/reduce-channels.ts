@@ -1,7 +1,7 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
-import type { Channel, Network } from '../network.ts';
+import { type Channel, type Network, streamClosed } from '../network.ts';
 import {
   type ChunkBounds,
   decodeChunk,
@@ -99,7 +99,7 @@ export class ReduceChannels {
       const message = signal.aborted ? undefined : await incoming?.messages.next();
       const part = message && !message.done ? decodeChunk(message.value, this.#init) : null;
       if (part !== null) return part;
-      throw new MurmurError({ code: 'STREAM_CLOSED', peer: from, problem: 'stopped participating in the all-reduce' });
+      throw streamClosed(from, 'stopped participating in the all-reduce');
     } finally {
       signal.removeEventListener('abort', end);
     }

@@ -71,3 +71,9 @@ export class Timeout extends Notifier {
 export async function waitUntil(condition: () => boolean, changes: Notifier, signal: AbortSignal): Promise<void> {
   while (!signal.aborted && !condition()) await changes.wait(signal);
 }
+
+/** Aborts `end` as soon as a condition holds. `changes` must be notified whenever the condition may change. */
+export async function abortWhen(condition: () => boolean, changes: Notifier, end: AbortController): Promise<void> {
+  while (!end.signal.aborted && !condition()) await changes.wait(end.signal);
+  end.abort();
+}

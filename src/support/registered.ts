@@ -1,4 +1,4 @@
-import { MurmurError } from './errors.ts';
+import { configError } from './errors.ts';
 
 /**
  * Looks up `name`, the value of `field`, in a registry. Throws CONFIG_INVALID with the valid names if it is missing.
@@ -8,5 +8,5 @@ export function lookUpRegistered<T>(registry: ReadonlyMap<string, T>, name: stri
   if (found !== undefined) return found;
   const known = [...registry.keys()].map((each) => JSON.stringify(each)).join(', ');
   const problem = `expected one of ${known}, got ${JSON.stringify(name)}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: `set ${field} to one of these values` });
+  throw configError(field, problem, `set ${field} to one of these values`);
 }

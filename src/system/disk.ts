@@ -55,9 +55,7 @@ async function read(path: string, maxBytes: number): Promise<Uint8Array | null> 
       await file.close();
     }
   } catch (error) {
-    const code = systemCode(error);
-    if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-    throw code === undefined ? error : unreadable(path, `make the file readable (${code})`);
+    return nullIfMissing(error, path, 'file');
   }
 }
 
@@ -73,9 +71,7 @@ function readNow(path: string, maxBytes: number): Uint8Array | null {
       closeSync(file);
     }
   } catch (error) {
-    const code = systemCode(error);
-    if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-    throw code === undefined ? error : unreadable(path, `make the file readable (${code})`);
+    return nullIfMissing(error, path, 'file');
   }
 }
 
@@ -87,9 +83,7 @@ async function openLarge(path: string): Promise<LargeFile | null> {
     closeSync(openSync(path, 'r'));
     return { path, size: found.size, read: (from, length) => readPart(path, from, length) };
   } catch (error) {
-    const code = systemCode(error);
-    if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-    throw code === undefined ? error : unreadable(path, `make the file readable (${code})`);
+    return nullIfMissing(error, path, 'file');
   }
 }
 
@@ -107,8 +101,7 @@ function readPart(path: string, from: number, length: number): Uint8Array {
       closeSync(file);
     }
   } catch (error) {
-    const code = systemCode(error);
-    throw code === undefined ? error : unreadable(path, `make the file readable (${code})`);
+    throw readFailure(error, path, 'file');
   }
   return bytes;
 }
@@ -124,9 +117,7 @@ async function list(path: string, maxEntries: number): Promise<FolderEntry[] | n
     }
     return entries;
   } catch (error) {
-    const code = systemCode(error);
-    if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-    throw code === undefined ? error : unreadable(path, `make the folder readable (${code})`);
+    return nullIfMissing(error, path, 'folder');
   }
 }
 
@@ -161,7 +152,16 @@ function systemCode(error: unknown): string | undefined {
   return (error as NodeJS.ErrnoException).code;
 }
 
-function unreadable(path: string, hint: string): MurmurError {
+function nullIfMissing(error: unknown, path: string, kind: 'file' | 'folder'): null {
+  const code = systemCode(error);
+  if (code === 'ENOENT' || code === 'ENOTDIR') return null;
+  throw readFailure(error, path, kind);
+}
+
+function readFailure(error: unknown, path: string, kind: 'file' | 'folder'): unknown {
+  const code = systemCode(error);
+  if (code === undefined) return error;
+  const hint = `make the ${kind} readable (${code})`;
   return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, problem: 'cannot be read', hint });
 }
 

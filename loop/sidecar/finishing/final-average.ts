@@ -1,5 +1,5 @@
 import type { Member } from '../../../peer/membership/member.ts';
-import { type ArrivalComponents, awaitUpdates, missingUpdates } from '../../../peer/sync/closing/arrivals.ts';
+import { type ArrivalComponents, awaitUpdates } from '../../../peer/sync/closing/arrivals.ts';
 import type { Flusher } from '../../../peer/sync/flusher.ts';
 import type { LoopWeights } from '../../../peer/sync/loop-weights.ts';
 import type { Range } from '../../../src/sum/delta.ts';
@@ -56,7 +56,7 @@ export class FinalAverage {
     };
     const hasPublished = (member: Member) => !precedes(member) || Boolean(member.status?.applied);
     while (!signal.aborted && !members.everyLive(hasPublished)) await members.changes.wait(signal);
-    await awaitUpdates(this.#components, (member) => missingUpdates(node, member) === 0, planned, signal);
+    await awaitUpdates(this.#components, planned, signal);
     // Peers that have left since this one finished are not counted, but their training is in the shared weights.
     const fraction = 1 / (1 + members.live().filter(precedes).length);
     const { hasLoadedModel } = this;

@@ -3,7 +3,6 @@ import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host
 import type { Engine } from '../../../peer/engine/engine.ts';
 import { reportOf } from '../../../peer/engine/metrics.ts';
 import type { PeerReport } from '../../../peer/events/events.ts';
-import type { Member } from '../../../peer/membership/member.ts';
 import { awaitUpdates, missingUpdates } from '../../../peer/sync/closing/arrivals.ts';
 import type { ClosingPasses } from '../../../peer/sync/closing/closing-passes.ts';
 import type { Flusher } from '../../../peer/sync/flusher.ts';
@@ -119,9 +118,9 @@ export class LoopEnding {
     const { node, rounds } = engine;
     const { peers, layout, exchange } = this.#init.config;
     const { passRounds } = rounds.plan;
-    const isCurrent = (member: Member) => missingUpdates(node, member) <= Math.max(passRounds, exchange.partitions);
-    if (node.members.everyLive(isCurrent)) return;
-    await awaitUpdates({ node, clock, rounds }, isCurrent, peers, signal);
+    const maxMissing = Math.max(passRounds, exchange.partitions);
+    if (node.members.everyLive((member) => missingUpdates(node, member) <= maxMissing)) return;
+    await awaitUpdates({ node, clock, rounds }, peers, signal, maxMissing);
     for (let index = 0; index < exchange.partitions; index++) {
       const range = partitionRange(index, exchange.partitions, layout.size);
       if (!flusher.hasJump(range)) await accumulator.mutex(async () => weights.limitByLast(range));
@@ -131,8 +130,7 @@ export class LoopEnding {
   async #averageTail(signal: AbortSignal): Promise<void> {
     const { engine, clock, accumulator, tail, pause } = this.#components;
     const { node, rounds } = engine;
-    const isCurrent = (member: Member) => missingUpdates(node, member) === 0;
-    await awaitUpdates({ node, clock, rounds }, isCurrent, this.#init.config.peers, signal);
+    await awaitUpdates({ node, clock, rounds }, this.#init.config.peers, signal);
     if (tail.isPending) await accumulator.mutex(() => runInSlices(tail.apply(), pause));
   }
 

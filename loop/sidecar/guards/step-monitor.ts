@@ -1,10 +1,10 @@
 import type { Accumulator } from '../../../peer/accumulator/accumulator.ts';
 import { sampleEntries } from '../../../peer/accumulator/guards/step-size.ts';
 import { UpdateGuard } from '../../../peer/accumulator/guards/update-guard.ts';
-import { bytesOf } from '../../../peer/accumulator/region.ts';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
 import type { Member } from '../../../peer/membership/member.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
+import { sameBits } from '../../../src/support/bytes.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import { MovingMedian } from '../../../src/support/moving-median.ts';
 import { FinishedSite } from './finished-site.ts';
@@ -228,7 +228,7 @@ export class StepMonitor {
 function changeOf(before: Float32Array, after: Float32Array): ChunkChange {
   const [from, to] = [Float32Array.from(sampleEntries(before)), Float32Array.from(sampleEntries(after))];
   const changed = to.filter((value, k) => value !== from[k]).length;
-  const isRepresentative = 2 * changed >= to.length || Buffer.compare(bytesOf(before), bytesOf(after)) === 0;
+  const isRepresentative = 2 * changed >= to.length || sameBits(before, after);
   return isRepresentative ? measure(from, to) : measure(before, after);
 }
 

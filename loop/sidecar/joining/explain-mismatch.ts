@@ -2,7 +2,7 @@ import type { Network } from '../../../protocols/network.ts';
 import { fetchDescription } from '../../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
-import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { configError, isFailure, MurmurError } from '../../../src/support/errors.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { firstDifference } from '../model-layout.ts';
 import { describeRun } from '../storage/run-record.ts';
@@ -20,7 +20,7 @@ export async function explainMismatch(
   if (theirs?.launch !== undefined && theirs.launch.name !== ours.name) {
     const problem = `this peer belongs to ${describeRun(ours.name)}, but peer ${peer} to ${describeRun(theirs.launch.name)}`;
     const hint = 'pass the same name to all peers of a run, and give each run its own address';
-    return new MurmurError({ code: 'CONFIG_INVALID', field: 'name', problem, hint });
+    return configError('name', problem, hint);
   }
   const difference = theirs && firstDifference(ours.layout.tensors, theirs.regions.start.tensors, `peer ${peer}`);
   const hint = 'build the same model on every peer, and freeze the same layers';

@@ -6,7 +6,7 @@ import { MAX_STEPS } from '../../../peer/planner/round-plan.ts';
 import type { Launch } from '../../../protocols/tensors/messages.ts';
 import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import { formatCount } from '../../../src/support/format.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
 import { olderStateError } from '../storage/resume-checks.ts';
@@ -157,5 +157,5 @@ function claimShard(node: SwarmNode, self: PeerName, planned: number): void {
   if (holder === undefined || planned === 1) return;
   const problem = `is taken by the peer at ${holder.status!.addresses[0] ?? holder.name}`;
   const hint = `pass peers=${planned + 1} to add a peer to this run, or another name to start a different run`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: `shard ${shard}`, problem, hint });
+  throw configError(`shard ${shard}`, problem, hint);
 }

@@ -14,9 +14,9 @@ import type {
 import { fetchDescription, fetchRegion } from '../../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { concatenate, type Placed, type TensorLayout } from '../../../src/sum/tensor-layout.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import { MemorySpool } from '../../../src/support/memory-spool.ts';
-import { type CreateSpool, PIECE_BYTES } from '../../../src/support/spool.ts';
+import { type CreateSpool, piecesOf, sectionOf } from '../../../src/support/spool.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { type ModelLayout, type ModelTensor, shapeText, sortedByName } from '../model-layout.ts';
 import { poolStatistics } from './pooled-statistics.ts';
@@ -140,7 +140,7 @@ export class SharedTensors {
     if (differing.length > 0 && constants.some(({ tolerance }) => tolerance !== undefined)) {
       const problem = `${differing[0]} differs from that of ${owner}, and a quantized base model cannot be copied`;
       const hint = 'load the same base model on every peer, and seed any frozen layers that the script adds';
-      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+      throw configError('model', problem, hint);
     }
     return differing;
   }
@@ -269,10 +269,8 @@ export class SharedTensors {
   #assemble(tensors: readonly { source: Region; offset: number; size: number }[]): Region {
     const writer = new RegionWriter(this.#createSpool());
     for (const { source, offset, size } of tensors) {
-      const end = WORD_BYTES * (offset + size);
-      for (let at = WORD_BYTES * offset; at < end; at += PIECE_BYTES) {
-        writer.append(source.content.subarray(at, Math.min(end, at + PIECE_BYTES)));
-      }
+      const bytes = sectionOf(source.content, WORD_BYTES * offset, WORD_BYTES * (offset + size));
+      for (const piece of piecesOf(bytes)) writer.append(piece);
     }
     return writer.finish();
   }
@@ -293,7 +291,7 @@ function requireSameScales(pairs: readonly Counterpart[], owner: string): void {
     if (own === undefined || other === undefined || Math.abs(own - other) <= SCALE_TOLERANCE * Math.abs(own)) continue;
     const problem = `${ours.name} has a LoRA scale of ${own} here, but of ${other} in ${owner}`;
     const hint = "use the same scale on every peer, where MLX's scale is PEFT's lora_alpha / r";
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+    throw configError('model', problem, hint);
   }
 }
 

@@ -6,7 +6,7 @@ import { byCapacity, type Member } from '../../../peer/membership/member.ts';
 import type { Network } from '../../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../../protocols/tensors/messages.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { configError, isFailure, type MurmurError } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
 import { type Clock, sleep } from '../../../src/system/clock.ts';
 import { requireSameConstants } from './same-start.ts';
@@ -133,11 +133,11 @@ function requireSameScript(ours: Launch, theirs: Launch | undefined): void {
   if (ours.name !== null || theirs === undefined || ours.script === theirs.script) return;
   const problem = `this peer runs ${JSON.stringify(ours.script)}, but the swarm runs ${JSON.stringify(theirs.script)}`;
   const hint = 'give each run a name, which also lets the peers of one run use different scripts';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'name', problem, hint });
+  throw configError('name', problem, hint);
 }
 
 function prunedStartError(): MurmurError {
   const problem = 'its weights are already pruned, and would replace the denser weights of a less compressed peer';
   const hint = 'resume from the state folder or a dense checkpoint, or load the same weights on all peers';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+  return configError('model', problem, hint);
 }

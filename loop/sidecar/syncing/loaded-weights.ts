@@ -2,7 +2,7 @@ import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host
 import { isFinishing } from '../../../peer/engine/completion.ts';
 import type { Engine } from '../../../peer/engine/engine.ts';
 import { contributes, type Member } from '../../../peer/membership/member.ts';
-import { awaitUpdates, missingUpdates } from '../../../peer/sync/closing/arrivals.ts';
+import { awaitUpdates } from '../../../peer/sync/closing/arrivals.ts';
 import { type LoopWeights, requireFiniteWeights } from '../../../peer/sync/loop-weights.ts';
 import type { PartitionSync } from '../../../peer/sync/partition-sync.ts';
 import type { LoopStatus } from '../../../protocols/status/messages.ts';
@@ -137,12 +137,7 @@ export class LoadedWeights {
   #awaitUpdates(signal: AbortSignal): Promise<void> {
     const { engine, clock } = this.#components;
     const { node, rounds } = engine;
-    return awaitUpdates(
-      { node, clock, rounds },
-      (member) => missingUpdates(node, member) === 0,
-      this.#config.peers,
-      signal,
-    );
+    return awaitUpdates({ node, clock, rounds }, this.#config.peers, signal);
   }
 
   #announce(phase: LoopStatus['loadPhase']): void {

@@ -1,6 +1,6 @@
 import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import type { Accumulator } from '../accumulator.ts';
 import type { BatchLosses, LossProbe } from './loss-probe.ts';
 
@@ -178,12 +178,11 @@ export class PoisoningDetector {
 /** Creates the detector of a learner. Throws CONFIG_INVALID if it has no probe. */
 export function createPoisoningDetector(accumulator: Accumulator, probe: LossProbe | null): PoisoningDetector {
   if (probe !== null) return new PoisoningDetector(accumulator, () => probe.trials());
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'exchange.untrusted',
-    problem: "the learner has no way to test other peers' updates",
-    hint: 'add a `lossProbe` to the learner, or set exchange.untrusted to false',
-  });
+  throw configError(
+    'exchange.untrusted',
+    "the learner has no way to test other peers' updates",
+    'add a `lossProbe` to the learner, or set exchange.untrusted to false',
+  );
 }
 
 /** Returns the mean of `values` divided by its standard error. */

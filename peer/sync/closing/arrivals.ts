@@ -18,18 +18,20 @@ export function missingUpdates({ exchange }: SwarmNode, { status }: Member): num
 }
 
 /**
- * Waits until `hasArrived` holds for every live member, and then applies the received updates. The wait also ends if no
- * updates have been transferred for `drainTimeoutMs`, as at shutdown. Throws the signal's reason if it is aborted.
+ * Waits until at most `maxMissing` updates of each live member are missing, and then applies the received updates. The
+ * wait also ends if no updates have been transferred for `drainTimeoutMs`, as at shutdown. Throws the signal's reason if
+ * it is aborted.
  *
  * @param planned The planned number of peers. The timeout grows with it.
  */
 export async function awaitUpdates(
   { node, clock, rounds }: ArrivalComponents,
-  hasArrived: (member: Member) => boolean,
   planned: number,
   signal: AbortSignal,
+  maxMissing = 0,
 ): Promise<void> {
   const { members, exchange } = node;
+  const hasArrived = (member: Member) => missingUpdates(node, member) <= maxMissing;
   for (let idleMs = 0; !signal.aborted && idleMs < drainTimeoutMs(planned) && !members.everyLive(hasArrived);) {
     const { activity } = exchange;
     await sleep(clock, POLL_MS, signal);

@@ -1,6 +1,6 @@
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 
 const HOST = '(ip4|ip6|dns|dns4|dns6)';
 const TCP = new RegExp(`^${HOST} tcp( p2p)?$`);
@@ -20,12 +20,11 @@ export function parseAddress(address: string, field: string): Multiaddr {
 export function parseListenAddress(address: string): Multiaddr {
   const parsed = parseAddress(address, '--listen');
   if (!/ (wss|tls|http-path)/.test(protocolsOf(parsed))) return parsed;
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: '--listen',
-    problem: `${address}: a listener serves neither TLS nor paths`,
-    hint: 'listen on ws://127.0.0.1:PORT, and put a reverse proxy or a tunnel in front of it',
-  });
+  throw configError(
+    '--listen',
+    `${address}: a listener serves neither TLS nor paths`,
+    'listen on ws://127.0.0.1:PORT, and put a reverse proxy or a tunnel in front of it',
+  );
 }
 
 /** Like `parseAddress`, but also accepts `<relay>/p2p/<relay ID>/p2p-circuit/p2p/<peer>`. */
@@ -42,7 +41,7 @@ function parse(address: string, field: string, isSupported: (parsed: Multiaddr) 
     problem = (error as Error).message;
   }
   const hint = 'use host:port, wss://host or /ip4/<address>/tcp/<port>';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: `${address}: ${problem}`, hint });
+  throw configError(field, `${address}: ${problem}`, hint);
 }
 
 export function isTcp(address: Multiaddr): boolean {

@@ -1,5 +1,6 @@
 import type { Transport, Upgrader } from '@libp2p/interface';
 import { type Rate, RateLimit } from '../../../src/support/rate-limit.ts';
+import { setNewest } from '../../../src/support/set-newest.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 
 /** Tolerated rate of failed handshakes per host. A restart, a broken link or a wrong key causes a few. */
@@ -60,10 +61,6 @@ class Hosts {
     else this.#pending.delete(host);
     const nowMs = systemClock.nowMs();
     if (!failed || this.#failures.allows(host, nowMs)) return;
-    this.#suspectUntilMs.delete(host);
-    this.#suspectUntilMs.set(host, nowMs + SUSPECT_MS);
-    if (this.#suspectUntilMs.size > MAX_SUSPECTS) {
-      this.#suspectUntilMs.delete(this.#suspectUntilMs.keys().next().value!);
-    }
+    setNewest(this.#suspectUntilMs, host, nowMs + SUSPECT_MS, MAX_SUSPECTS);
   }
 }

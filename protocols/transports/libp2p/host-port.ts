@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 
 /** The join address that stands for any peer of the run on the local network. */
 export const LAN = 'lan';
@@ -25,7 +25,7 @@ export function toMultiaddr(address: string, field: string): string {
   const [, bracketed, plain, port] = /^(?:\[([\da-fA-F:.]+)\]|([\w.-]*)):(\d{1,5})$/.exec(address) ?? [];
   if (port === undefined || Number(port) > 65_535) {
     const hint = 'use host:port, such as node0:4001, a URL, such as wss://relay.example.org, or a multiaddr';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: `${address} is not an address`, hint });
+    throw configError(field, `${address} is not an address`, hint);
   }
   const host = bracketed ?? (plain || '0.0.0.0');
   return hostAddress(host === 'localhost' ? '127.0.0.1' : host, Number(port));
@@ -35,7 +35,7 @@ export function toMultiaddr(address: string, field: string): string {
 function webSocketAddress(url: URL, field: string): string {
   if (url.username || url.password || url.search) {
     const problem = `the URL of ${url.host} has credentials or a query, which are not supported`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'remove them; the key admits a peer' });
+    throw configError(field, problem, 'remove them; the key admits a peer');
   }
   const isSecure = url.protocol === 'wss:' || url.protocol === 'https:';
   // A certificate may name localhost without naming its address.

@@ -1,5 +1,5 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 
 export function addressOf(peer: PeerName): string {
   return `/simulated/${peer}`;
@@ -10,5 +10,5 @@ export function parseAddress(address: string): PeerName {
   const name = /^\/simulated\/([^/]+)$/.exec(address)?.[1];
   if (name !== undefined) return name;
   const problem = `${address} is not a simulated network address`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--join', problem, hint: 'use /simulated/<name>' });
+  throw configError('--join', problem, 'use /simulated/<name>');
 }

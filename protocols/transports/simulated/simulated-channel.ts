@@ -1,5 +1,6 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { sameBits } from '../../../src/support/bytes.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
 import { type Channel, type ChannelOptions, messageTooLong, streamClosed } from '../../network.ts';
 
 /** Delivers a channel's messages to the other end. */
@@ -155,15 +156,8 @@ let latest: { readonly pieces: readonly Uint8Array[]; readonly whole: Uint8Array
 function joined(pieces: readonly Uint8Array[]): Uint8Array {
   const isLatest =
     latest.pieces.length === pieces.length && pieces.every((piece, place) => sameBits(piece, latest.pieces[place]!));
-  if (isLatest) return latest.whole;
-  const whole = new Uint8Array(pieces.reduce((bytes, piece) => bytes + piece.byteLength, 0));
-  let filled = 0;
-  for (const piece of pieces) {
-    whole.set(piece, filled);
-    filled += piece.byteLength;
-  }
-  latest = { pieces, whole };
-  return whole;
+  if (!isLatest) latest = { pieces, whole: joinPieces(pieces) };
+  return latest.whole;
 }
 
 /** Returns the window space that a message uses. Even an empty message uses one byte. */

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { Placed, TensorLayout, TensorSpec } from '../../sum/tensor-layout.ts';
-import { MurmurError } from '../../support/errors.ts';
+import { configError } from '../../support/errors.ts';
 import { lookUpRegistered } from '../../support/registered.ts';
 import { MAX_LEVELS } from '../coded-tensor.ts';
 import { layerAdaptivePruner, type MagnitudePruner, magnitudePruners } from '../pruners/magnitude.ts';
@@ -72,7 +72,8 @@ export function planCompression(layout: TensorLayout<WeightSpec>, options: Compr
   const { sparsity = 0, bits = null, groupSize } = options;
   if (sparsity === 0 && bits === null) return null;
   const isTwoOfFour = sparsity === '2:4';
-  if (isTwoOfFour && options.pruner !== undefined) throw invalid('pruner', 'does not apply to 2:4 sparsity', 'omit it');
+  if (isTwoOfFour && options.pruner !== undefined)
+    throw configError('pruner', 'does not apply to 2:4 sparsity', 'omit it');
   const pruner = lookUpRegistered(weightPruners, options.pruner ?? layerAdaptivePruner.name, 'pruner');
   const quantizer = quantizerFor(options);
   const isInteger = bits !== null && quantizer === null;
@@ -81,7 +82,7 @@ export function planCompression(layout: TensorLayout<WeightSpec>, options: Compr
     const channels = inputChannels(weight).size;
     if (isTwoOfFour && channels % BLOCK !== 0) {
       const problem = `2:4 needs a multiple of ${BLOCK} input channels, but ${tensor.name} has ${channels}`;
-      throw invalid('sparsity', problem, 'add that tensor to exclude');
+      throw configError('sparsity', problem, 'add that tensor to exclude');
     }
     return { ...weight, groupSize: isInteger ? groupSizeOf(tensor.name, fanInOf(weight), groupSize) : null };
   });
@@ -97,12 +98,16 @@ export function planCompression(layout: TensorLayout<WeightSpec>, options: Compr
 /** Returns null for integers. */
 function quantizerFor({ bits, groupSize, quantizer: name }: CompressionOptions): Quantizer | null {
   if (bits === undefined && (name !== undefined || groupSize !== undefined)) {
-    throw invalid('bits', 'is needed for a quantizer or a group size', 'pass 4 or 8, for example');
+    throw configError('bits', 'is needed for a quantizer or a group size', 'pass 4 or 8, for example');
   }
   const byDefault = groupSize !== undefined || (bits ?? 0) >= INTEGER_FROM_BITS ? INTEGER : DEFAULT_QUANTIZER;
   const quantizer = lookUpRegistered(weightQuantizers, name ?? byDefault, 'quantizer');
   if (quantizer !== null && groupSize !== undefined) {
-    throw invalid('quantizer', `${quantizer.name} has one codebook per tensor, and no groups`, 'omit the group size');
+    throw configError(
+      'quantizer',
+      `${quantizer.name} has one codebook per tensor, and no groups`,
+      'omit the group size',
+    );
   }
   return quantizer;
 }
@@ -111,7 +116,7 @@ function groupSizeOf(name: string, fanIn: number, given: number | undefined): nu
   if (given === undefined) return fanIn % DEFAULT_GROUP_SIZE === 0 ? DEFAULT_GROUP_SIZE : fanIn;
   if (fanIn % given === 0) return given;
   const problem = `a group size of ${given} does not divide the ${fanIn} weights per output of ${name}`;
-  throw invalid('groupSize', problem, 'omit it, choose a divisor, or add that tensor to exclude');
+  throw configError('groupSize', problem, 'omit it, choose a divisor, or add that tensor to exclude');
 }
 
 function selectTensors({ tensors }: TensorLayout<WeightSpec>, options: CompressionOptions): Placed<WeightSpec>[] {
@@ -120,7 +125,7 @@ function selectTensors({ tensors }: TensorLayout<WeightSpec>, options: Compressi
       const matching = tensors.filter(({ name }) => matchesGlob(name, pattern));
       if (matching.length > 0) return matching;
       const hint = `use * for any text in a name such as ${tensors[0]!.name}`;
-      throw invalid(field, `${JSON.stringify(pattern)} matches no trainable tensor`, hint);
+      throw configError(field, `${JSON.stringify(pattern)} matches no trainable tensor`, hint);
     });
     return new Set(matches);
   });
@@ -131,7 +136,7 @@ function selectTensors({ tensors }: TensorLayout<WeightSpec>, options: Compressi
   );
   if (selected.length > 0) return selected;
   const problem = `has no trainable linear or convolutional weight with ${MIN_ENTRIES} entries left to compress`;
-  throw invalid('model', problem, 'name the tensors with include');
+  throw configError('model', problem, 'name the tensors with include');
 }
 
 /** Matches in linear time, which a regular expression with many wildcards would not. */
@@ -146,8 +151,4 @@ function matchesGlob(name: string, pattern: string): boolean {
     at = found + part.length;
   }
   return name.startsWith(head) && name.endsWith(tail) && at <= name.length - tail.length;
-}
-
-function invalid(field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }

@@ -64,7 +64,7 @@ function meanMagnitude(values: Float32Array, above: number): number {
   return count === 0 ? above : sum / count;
 }
 
-function largest(values: Float32Array): number {
+export function largest(values: Float32Array): number {
   let most = 0;
   for (let i = 0; i < values.length; i++) most = Math.max(most, Math.abs(values[i]!));
   return most;

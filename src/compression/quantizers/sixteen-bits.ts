@@ -1,5 +1,5 @@
 import { mixedBits } from '../../support/random.ts';
-import { uniformQuantizer } from './fixed-point.ts';
+import { largest, uniformQuantizer } from './fixed-point.ts';
 import type { Quantizer } from './quantizer.ts';
 
 /** The largest int16. */
@@ -24,7 +24,6 @@ export const sixteenBitQuantizer: Quantizer = {
 };
 
 function unitOf(entries: Float32Array): number {
-  let most = 0;
-  for (let i = 0; i < entries.length; i++) most = Math.max(most, Math.abs(entries[i]!));
+  const most = largest(entries);
   return most === 0 ? 1 : 2 ** Math.ceil(Math.log2(most / MAX_INT16));
 }

@@ -1,9 +1,9 @@
 import { invalidCode } from '../../entropy-coding/bits.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
+import { productOf } from '../named/geometry.ts';
 import { Grid } from './grid.ts';
 import { NeighborContext } from './neighbor-context.ts';
 import { PositionModel } from './position-model.ts';
-import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
 import { ALL, densityOf, statisticsOf, type TensorStatistics } from './tensor-statistics.ts';
 import { ValueModel } from './value-model.ts';
@@ -24,7 +24,7 @@ export const contextCoder: TensorCoder = {
 
   decode(bytes, context) {
     const decoder = new RangeDecoder(bytes);
-    const codes = new Uint8Array(entriesOf(context));
+    const codes = new Uint8Array(productOf(context.shape));
     codeTensor(decoder, codes, context, { density: 0, side: 0, negatives: 0 });
     decoder.finish();
     return codes;

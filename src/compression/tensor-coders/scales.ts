@@ -3,7 +3,7 @@ import { invalidCode } from '../../entropy-coding/bits.ts';
 import { NAT } from '../../entropy-coding/logistic.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
 import { Ratios } from '../../entropy-coding/ratios.ts';
-import { entriesOf } from './survivors.ts';
+import { productOf } from '../named/geometry.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
 
 /** Header values for whether none, some or all of the entries are unpruned. */
@@ -34,7 +34,7 @@ export const scalesCoder: TensorCoder = {
 
   decode(bytes, context) {
     const decoder = new RangeDecoder(bytes);
-    const codes = new Uint8Array(entriesOf(context));
+    const codes = new Uint8Array(productOf(context.shape));
     codeEntries(decoder, codes, context, NONE);
     decoder.finish();
     return codes;

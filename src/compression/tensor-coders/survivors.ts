@@ -1,5 +1,6 @@
 import { type BitReader, type BitWriter, invalidCode } from '../../entropy-coding/bits.ts';
 import { HuffmanReader, HuffmanWriter } from '../../entropy-coding/huffman.ts';
+import { productOf } from '../named/geometry.ts';
 import type { TensorContext } from './tensor-coder.ts';
 
 /** A sparse representation of a tensor: the list of its unpruned weights. */
@@ -8,10 +9,6 @@ export interface Survivors {
   readonly gaps: Uint32Array;
   /** The zero-based codebook index of each unpruned weight. */
   readonly places: Uint8Array;
-}
-
-export function entriesOf({ shape }: TensorContext): number {
-  return shape.reduce((product, side) => product * side, 1);
 }
 
 export function survivorsOf(codes: Uint8Array): Survivors {
@@ -38,7 +35,7 @@ export function writeSurvivors(
   context: TensorContext,
   writeGaps: (gaps: Uint32Array, entries: number) => void,
 ): Uint8Array {
-  const entries = entriesOf(context);
+  const entries = productOf(context.shape);
   writer.writeLong(gaps.length, countBits(entries));
   if (gaps.length > 0 && gaps.length < entries) writeGaps(gaps, entries);
   if (gaps.length > 0 && context.levels > 1) {
@@ -60,7 +57,7 @@ export function readSurvivors(
   context: TensorContext,
   gapReader: (entries: number, count: number) => (largest: number) => number,
 ): Uint8Array {
-  const entries = entriesOf(context);
+  const entries = productOf(context.shape);
   const codes = new Uint8Array(entries);
   const count = reader.readLong(countBits(entries));
   if (count > entries) throw invalidCode('has more unpruned weights than the tensor has entries');

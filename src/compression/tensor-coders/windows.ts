@@ -1,8 +1,8 @@
 import { AdaptiveBits } from '../../entropy-coding/adaptive-bits.ts';
 import { invalidCode } from '../../entropy-coding/bits.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
+import { productOf } from '../named/geometry.ts';
 import { codeTensor } from './context.ts';
-import { entriesOf } from './survivors.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
 import { statisticsOf } from './tensor-statistics.ts';
 
@@ -42,7 +42,7 @@ export const windowsCoder: TensorCoder = {
 
   decode(bytes, context) {
     const decoder = new RangeDecoder(bytes);
-    const codes = new Uint8Array(entriesOf(context));
+    const codes = new Uint8Array(productOf(context.shape));
     const rows = rowsOf(context);
     if (codes.length > 0) {
       const places = new Uint32Array(codes.length / rows);
@@ -62,7 +62,7 @@ export const windowsCoder: TensorCoder = {
 
 /** Returns the number of entries in a window, which is 1 if the tensor is not a convolution kernel. */
 function rowsOf({ shape }: TensorContext): number {
-  return shape.slice(0, -2).reduce((product, side) => product * side, 1);
+  return productOf(shape.slice(0, -2));
 }
 
 function dictionaryOf({ shape, levels }: TensorContext, count: number): TensorContext {
