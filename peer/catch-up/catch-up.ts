@@ -167,7 +167,7 @@ export class CatchUp {
    */
   async reachSwarm(absorb: () => Promise<void>, signal: AbortSignal): Promise<boolean> {
     const { clock, inbox, members } = this.#components;
-    const timeout = new Timeout(clock, CATCH_UP_TIMEOUT_MS);
+    using timeout = new Timeout(clock, CATCH_UP_TIMEOUT_MS);
     this.#onDownloadProgress = () => timeout.restart();
     this.#joining = { isEmpty: inbox.taken.isEmpty() };
     this.#wake.notify();
@@ -177,7 +177,6 @@ export class CatchUp {
         else await firstNotified([this.changes, inbox.arrivals, members.changes, timeout], signal);
       }
     } finally {
-      timeout.cancel();
       this.#onDownloadProgress = () => {};
       this.#joining = null;
     }
@@ -256,7 +255,7 @@ export class CatchUp {
         turn = 0;
         const lacks = this.#damaged || this.#joining !== null || this.#logGaps.sources().length > 0;
         // Every status message notifies `members.changes`, so wait on it only if a snapshot is needed.
-        await firstNotified([this.#wake, this.changes, ...(lacks ? [members.changes] : [])], signal);
+        await firstNotified([this.#wake, this.changes, lacks ? members.changes : null], signal);
         continue;
       }
       if (this.#joining === null && !this.#damaged && !this.isStale) await pause(SNAPSHOT_DELAY_MS);

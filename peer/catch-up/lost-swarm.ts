@@ -36,10 +36,9 @@ export async function awaitLostSwarm(
   const isStranded = () => !signal.aborted && 2 * inbox.arrived.total() < published();
   const mayReturn = () => [...members.all()].some(({ status }) => status?.state !== 'left');
   if (!isStranded()) return false;
-  const timeout = new Timeout(clock, CATCH_UP_TIMEOUT_MS);
+  using timeout = new Timeout(clock, CATCH_UP_TIMEOUT_MS);
   while (isStranded() && mayReturn() && !timeout.hasElapsed)
     await firstNotified([members.changes, inbox.arrivals, timeout], signal);
-  timeout.cancel();
   if (isStranded()) throw lostSwarmError(lostTrainers(members)[0]!);
   return true;
 }

@@ -79,7 +79,7 @@ export async function shutDownGracefully(
   const { clock, members, inbox, source } = components;
   const { awaits = () => true } = init;
   const mostMs = drainTimeoutMs(init.planned);
-  const timeout = new Timeout(clock, init.alone ? Math.min(DRAIN_TIMEOUT_ALONE_MS, mostMs) : mostMs);
+  using timeout = new Timeout(clock, init.alone ? Math.min(DRAIN_TIMEOUT_ALONE_MS, mostMs) : mostMs);
   /**
    * The version vector digests that this peer has announced during the drain. A peer that matched one of them and then
    * resumed training needs no further wait.
@@ -118,7 +118,7 @@ export async function shutDownGracefully(
   });
   const areCovered = forAllLive(members, (member) => !awaits(member) || covered(member));
   let isAnnounced = false;
-  const tasks = new PeriodicTasks(clock);
+  using tasks = new PeriodicTasks(clock);
   const again = new Notifier();
   tasks.every(reannounceMs(init.planned), () => {
     isAnnounced = false;
@@ -126,26 +126,21 @@ export async function shutDownGracefully(
   });
   init.announce();
   if (init.alone && members.live().length > 0) await sleep(clock, STOP_GRACE_MS);
-  try {
-    while (!timeout.hasElapsed) {
-      if (init.waiting()) {
-        await init.absorb();
-        isAnnounced = false;
-        continue;
-      }
-      if (!isAnnounced && hasAll()) {
-        init.announce();
-        announced.add(inbox.taken.digest());
-        isAnnounced = true;
-      }
-      if (areCovered()) return true;
-      await firstNotified([inbox.arrivals, members.changes, source.progress, again, timeout]);
+  while (!timeout.hasElapsed) {
+    if (init.waiting()) {
+      await init.absorb();
+      isAnnounced = false;
+      continue;
     }
-    return false;
-  } finally {
-    tasks.stop();
-    timeout.cancel();
+    if (!isAnnounced && hasAll()) {
+      init.announce();
+      announced.add(inbox.taken.digest());
+      isAnnounced = true;
+    }
+    if (areCovered()) return true;
+    await firstNotified([inbox.arrivals, members.changes, source.progress, again, timeout]);
   }
+  return false;
 }
 
 /**

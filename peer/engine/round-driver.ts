@@ -156,19 +156,18 @@ export class RoundDriver {
     const { node, clock, planner, uplink } = this.#components;
     const { inbox, source, catchUp } = node.exchange;
     const startMs = clock.nowMs();
-    const patience = this.#endedPlan.waits ? [new Timeout(clock, this.#endedPlan.localSteps * planner.stepMs)] : [];
-    const isPatient = () => patience[0]?.hasElapsed === false && this.#expectsUpdates();
+    using patience = this.#endedPlan.waits ? new Timeout(clock, this.#endedPlan.localSteps * planner.stepMs) : null;
+    const isPatient = () => patience?.hasElapsed === false && this.#expectsUpdates();
     const isHeld = () => bound !== undefined && (bound.isBlocked() || uplink.backlog() > this.#maxBacklog);
     // Acknowledge before waiting. Otherwise two peers could wait for each other's acknowledgments.
     if (isHeld()) inbox.acknowledge();
-    const late = new Timeout(clock, LATE_MS);
+    using late = new Timeout(clock, LATE_MS);
     const changes = [inbox.arrivals, source.progress, node.members.changes, catchUp.changes, this.changes, late];
     while ((isHeld() || isPatient() || (bound !== undefined && catchUp.isStale)) && !bound?.isOver()) {
       if (late.hasElapsed && bound !== undefined) this.#warnOfSlowPeers();
       if (planner.isPinned && this.hasUnapplied) await this.absorb();
-      else await firstNotified([...changes, ...patience], bound?.signal);
+      else await firstNotified([...changes, patience], bound?.signal);
     }
-    for (const timeout of [late, ...patience]) timeout.cancel();
     this.#waitedMs += clock.nowMs() - startMs;
     return clock.nowMs() - startMs;
   }
@@ -187,9 +186,8 @@ export class RoundDriver {
         this.changes.notify();
       } else if (this.hasUnapplied) await this.absorb();
       else {
-        const recheck = work.isIdle ? [] : [new Timeout(clock, RECHECK_MS)];
-        await firstNotified([work.added, inbox.arrivals, source.progress, ...recheck], signal);
-        recheck[0]?.cancel();
+        using recheck = work.isIdle ? null : new Timeout(clock, RECHECK_MS);
+        await firstNotified([work.added, inbox.arrivals, source.progress, recheck], signal);
       }
     }
   }

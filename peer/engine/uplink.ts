@@ -130,9 +130,8 @@ export class Uplink {
     const { node, clock, allowance } = this.#components;
     const hasRoom = () => !node.exchange.catchUp.isStale && this.closingBacklog() <= inFlight && this.available(1) > 0;
     while (!isOver() && !hasRoom()) {
-      const recheck = new Timeout(clock, Math.min(RECHECK_MS, allowance.refillMs ?? RECHECK_MS));
+      using recheck = new Timeout(clock, Math.min(RECHECK_MS, allowance.refillMs ?? RECHECK_MS));
       await firstNotified([node.exchange.source.progress, recheck], signal);
-      recheck.cancel();
     }
   }
 

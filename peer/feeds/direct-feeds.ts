@@ -126,7 +126,7 @@ export class DirectFeeds implements Feeds {
    */
   async #pause(owner: PeerName, waitMs: number): Promise<boolean> {
     const { signal } = this.#stop;
-    const timeout = new Timeout(this.#clock, Math.min(MAX_WAIT_MS, waitMs));
+    using timeout = new Timeout(this.#clock, Math.min(MAX_WAIT_MS, waitMs));
     const holds = this.#timesHeld;
     let isBack = false;
     for (let wasThere = this.#isReachable(owner); !signal.aborted && !timeout.hasElapsed && !isBack;) {
@@ -135,7 +135,6 @@ export class DirectFeeds implements Feeds {
       isBack = (isThere && !wasThere) || this.#timesHeld > holds;
       wasThere = isThere;
     }
-    timeout.cancel();
     return isBack;
   }
 

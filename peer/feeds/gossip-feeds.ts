@@ -281,9 +281,8 @@ export class GossipFeeds implements Feeds {
 
   /** Waits for `waitMs`. Returns true early if another peer needs repair. */
   async #pause(waitMs: number): Promise<boolean> {
-    const timeout = new Timeout(this.#clock, waitMs);
+    using timeout = new Timeout(this.#clock, waitMs);
     await firstNotified([this.#repair.more, timeout], this.#stop.signal);
-    timeout.cancel();
     return !timeout.hasElapsed && !this.#stop.signal.aborted;
   }
 }

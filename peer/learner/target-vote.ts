@@ -25,23 +25,18 @@ export async function collectVotes(
   { clock, members }: { readonly clock: Clock; readonly members: Members },
   { planned, verdict, announce, signal }: VoteInit,
 ): Promise<boolean | null> {
-  const timeout = new Timeout(clock, drainTimeoutMs(planned));
+  using timeout = new Timeout(clock, drainTimeoutMs(planned));
   const again = new Notifier();
-  const tasks = new PeriodicTasks(clock);
+  using tasks = new PeriodicTasks(clock);
   tasks.every(reannounceMs(planned), () => {
     announce();
     // Count again, because no message signals that a peer has gone quiet and should no longer be waited for.
     again.notify();
   });
-  try {
-    while (!signal.aborted && !timeout.hasElapsed) {
-      const found = verdict();
-      if (found !== null) return found;
-      await firstNotified([members.changes, again, timeout], signal);
-    }
-    return verdict();
-  } finally {
-    tasks.stop();
-    timeout.cancel();
+  while (!signal.aborted && !timeout.hasElapsed) {
+    const found = verdict();
+    if (found !== null) return found;
+    await firstNotified([members.changes, again, timeout], signal);
   }
+  return verdict();
 }

@@ -95,8 +95,8 @@ export class Bootstrap {
   async join(addresses: readonly string[]): Promise<void> {
     const { clock, members } = this.#components;
     const end = linkedAbort(this.#signal);
-    const timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
-    const stopReporting = this.#startReporting();
+    using timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
+    using _reporting = this.#startReporting();
     const reaching = addresses.map((address) => this.#reach(address, end.signal));
     const isMet = () => members.live().length > 0;
     const meeting = async () => {
@@ -109,8 +109,6 @@ export class Bootstrap {
       if (timeout.hasElapsed && !isMet() && this.#failure !== null) throw this.#failure;
     } finally {
       end.abort();
-      timeout.cancel();
-      stopReporting();
     }
   }
 
@@ -125,8 +123,8 @@ export class Bootstrap {
   async waitForPeers(ready: (caughtUp: boolean) => void): Promise<boolean> {
     const { clock, members, mayStart = () => true } = this.#components;
     const signal = this.#signal;
-    const timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
-    const stopReporting = this.#startReporting();
+    using timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
+    using _reporting = this.#startReporting();
     // Add one abort listener up front instead of one per wait, because every status message ends a wait.
     const onAbort = () => timeout.notify();
     signal.addEventListener('abort', onAbort);
@@ -140,8 +138,6 @@ export class Bootstrap {
       await until(() => this.#allMet());
     } finally {
       signal.removeEventListener('abort', onAbort);
-      timeout.cancel();
-      stopReporting();
     }
     return !timeout.hasElapsed;
   }
@@ -149,10 +145,9 @@ export class Bootstrap {
   /** Waits for the routes of a new gossip swarm to form, unless some peer trains already. */
   async waitForRoutes(): Promise<void> {
     const { clock, members } = this.#components;
-    const settled = new Timeout(clock, GOSSIP_SETTLING_MS);
+    using settled = new Timeout(clock, GOSSIP_SETTLING_MS);
     while (!this.#signal.aborted && !settled.hasElapsed && !members.anyTrains())
       await firstNotified([members.changes, settled], this.#signal);
-    settled.cancel();
   }
 
   /** Dials an address until it leads to a peer of this run, or to this peer itself. */
@@ -173,13 +168,13 @@ export class Bootstrap {
     }
   }
 
-  /** Emits periodic `waiting` events until the returned function is called. */
-  #startReporting(): () => void {
+  /** Emits periodic `waiting` events until the result is disposed. */
+  #startReporting(): Disposable {
     const { clock } = this.#components;
     const startMs = clock.nowMs();
     const tasks = new PeriodicTasks(clock);
     tasks.after(WAITING_MS, () => tasks.every(WAITING_MS, () => this.#reportWaiting(clock.nowMs() - startMs)));
-    return () => tasks.stop();
+    return tasks;
   }
 
   /** Returns the first few shards that have no ready peer. */

@@ -44,8 +44,8 @@ export async function agreeOnShard(
   { clock, members }: { clock: Clock; members: Members },
   { self, planned, signal }: ShardAgreementInit,
 ): Promise<number> {
-  const deadline = new Timeout(clock, startupTimeoutMs(planned));
-  const discovery = new Timeout(clock, DISCOVERY_MS);
+  using deadline = new Timeout(clock, startupTimeoutMs(planned));
+  using discovery = new Timeout(clock, DISCOVERY_MS);
   const areAllKnown = () => {
     const live = members.live();
     if (live.some(({ status }) => status === null)) return false;
@@ -54,7 +54,6 @@ export async function agreeOnShard(
   while (!signal.aborted && !deadline.hasElapsed && !areAllKnown()) {
     await firstNotified([members.changes, deadline, discovery], signal);
   }
-  for (const timeout of [deadline, discovery]) timeout.cancel();
   const others = members.live().filter(({ status }) => status !== null && status.shard === null);
   const turn = [self, ...others.map(({ name }) => name)].sort().indexOf(self);
   const free = freeShards(members.live(), planned);

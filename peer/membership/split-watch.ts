@@ -168,10 +168,9 @@ export class SplitWatch {
 
   async #waitWhile(condition: () => boolean, timeoutMs: number, signal: AbortSignal): Promise<void> {
     const { clock, members } = this.#components;
-    const timeout = new Timeout(clock, timeoutMs);
+    using timeout = new Timeout(clock, timeoutMs);
     while (!signal.aborted && !timeout.hasElapsed && condition())
       await firstNotified([members.changes, timeout], signal);
-    timeout.cancel();
   }
 
   #countText(): string {

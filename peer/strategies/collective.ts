@@ -176,9 +176,8 @@ export class Collective implements Feeds {
    * this peer's last update.
    */
   async dissolve(): Promise<void> {
-    const timeout = new Timeout(this.#components.clock, TIMEOUT_MS);
+    using timeout = new Timeout(this.#components.clock, TIMEOUT_MS);
     await Promise.race([this.#adding, timeout.wait()]);
-    timeout.cancel();
     this.#release();
   }
 
@@ -234,12 +233,11 @@ export class Collective implements Feeds {
    */
   async #gather(): Promise<PeerName[]> {
     const { network, clock, members, inbox, identity } = this.#components;
-    const timeout = new Timeout(clock, TIMEOUT_MS);
+    using timeout = new Timeout(clock, TIMEOUT_MS);
     const isWhole = () => members.live().length + 1 >= this.#init.planned;
     while (!isWhole() && !timeout.hasElapsed && !this.#end.signal.aborted) {
       await firstNotified([members.changes, timeout], this.#end.signal);
     }
-    timeout.cancel();
     const published = inbox.taken.get(identity.origin);
     const hasBegun = members.live().some(({ status }) => (status?.published ?? 0) > published);
     if (!isWhole() || hasBegun) this.#release();

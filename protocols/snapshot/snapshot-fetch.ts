@@ -72,14 +72,12 @@ class SnapshotFetch {
     const { source, signal } = this.#init;
     const canceled = streamClosed(source, 'the snapshot transfer was canceled');
     if (signal.aborted) throw canceled;
-    let onAbort = () => {};
-    const aborted = new Promise<never>((_, reject) => {
-      onAbort = () => reject(canceled);
-    });
+    const aborted = Promise.withResolvers<never>();
+    const onAbort = () => aborted.reject(canceled);
     signal.addEventListener('abort', onAbort, { once: true });
     try {
       const options = { maxMessageBytes: MAX_HEAD_BYTES, signal };
-      return await Promise.race([aborted, this.#network.open(source, SNAPSHOT_PROTOCOL, options)]);
+      return await Promise.race([aborted.promise, this.#network.open(source, SNAPSHOT_PROTOCOL, options)]);
     } finally {
       signal.removeEventListener('abort', onAbort);
     }

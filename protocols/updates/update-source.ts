@@ -135,16 +135,13 @@ export class UpdateSource {
 
   /** Returns whether `peer` has acknowledged all of this peer's updates up to `published`. */
   hasAcknowledged(peer: PeerName, published: number): boolean {
-    for (const subscription of this.#own()) {
-      if (subscription.remote === peer && subscription.taken(this.#init.identity.origin) >= published) return true;
-    }
-    return false;
+    const { origin } = this.#init.identity;
+    return this.#own().some((each) => each.remote === peer && each.taken(origin) >= published);
   }
 
   /** Returns whether `peer` subscribes to this peer's own updates. */
   serves(peer: PeerName): boolean {
-    for (const subscription of this.#own()) if (subscription.remote === peer) return true;
-    return false;
+    return this.#own().some(({ remote }) => remote === peer);
   }
 
   /** Returns whether `peer` has any subscription with this source. */

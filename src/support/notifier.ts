@@ -24,20 +24,20 @@ export class Notifier {
 }
 
 /** Resolves when any of the notifiers fires or `signal` aborts, and then removes all its listeners. */
-export function firstNotified(notifiers: readonly Notifier[], signal?: AbortSignal): Promise<void> {
+export function firstNotified(notifiers: readonly (Notifier | null)[], signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();
     const wake = () => {
-      for (const cancel of cancels) cancel();
+      for (const cancel of cancels) cancel?.();
       signal?.removeEventListener('abort', wake);
       resolve();
     };
-    const cancels = notifiers.map((notifier) => notifier.onNext(wake));
+    const cancels = notifiers.map((notifier) => notifier?.onNext(wake));
     signal?.addEventListener('abort', wake, { once: true });
   });
 }
 
-/** A notifier that fires once after a delay, to put a time limit on `firstNotified`. Cancel it after use. */
+/** A notifier that fires once after a delay, to put a time limit on `firstNotified`. Cancel or dispose it after use. */
 export class Timeout extends Notifier {
   /** Whether the delay has elapsed. */
   hasElapsed = false;
@@ -58,6 +58,10 @@ export class Timeout extends Notifier {
 
   cancel(): void {
     this.#cancel();
+  }
+
+  [Symbol.dispose](): void {
+    this.cancel();
   }
 
   /** Starts the delay over. Call it on progress, to time out only if an operation stalls. */

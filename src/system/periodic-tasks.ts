@@ -35,4 +35,8 @@ export class PeriodicTasks {
     this.stopped = true;
     for (const cancel of this.#cancels) cancel();
   }
+
+  [Symbol.dispose](): void {
+    this.stop();
+  }
 }

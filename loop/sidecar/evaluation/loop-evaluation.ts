@@ -257,10 +257,9 @@ export class LoopEvaluation {
   async #writeWeights(vector: VersionVector, { ms, signal }: Patience): Promise<boolean> {
     const { clock, engine, accumulator: host, weights, pause } = this.#components;
     const { accumulator } = host;
-    const timeout = new Timeout(clock, ms);
+    using timeout = new Timeout(clock, ms);
     while (!accumulator.sum.vector.covers(vector) && !timeout.hasElapsed && !signal.aborted)
       await firstNotified([engine.rounds.changes, timeout], signal);
-    timeout.cancel();
     signal.throwIfAborted();
     const source = { accumulator, weights, log: engine.node.exchange.log, layout: this.#model.trainable };
     return host.mutex(() => runInSlices(writeWeightsAt(source, vector, this.region('evaluated')), pause));

@@ -162,16 +162,12 @@ export class Rendezvous {
     const { clock, node } = this.#components;
     for (;;) {
       this.#send(message());
-      const repetition = new Timeout(clock, REPEAT_MS);
-      try {
-        while (!repetition.hasElapsed) {
-          signal.throwIfAborted();
-          const found = outcome();
-          if (found !== null) return found;
-          await firstNotified([this.#changes, node.members.changes, repetition], signal);
-        }
-      } finally {
-        repetition.cancel();
+      using repetition = new Timeout(clock, REPEAT_MS);
+      while (!repetition.hasElapsed) {
+        signal.throwIfAborted();
+        const found = outcome();
+        if (found !== null) return found;
+        await firstNotified([this.#changes, node.members.changes, repetition], signal);
       }
     }
   }

@@ -113,16 +113,14 @@ export class FinalModel {
 
   async #serveUntilAlone(): Promise<void> {
     const { node, network, clock } = this.#components;
-    const idle = new Timeout(clock, drainTimeoutMs(this.#planned));
+    using idle = new Timeout(clock, drainTimeoutMs(this.#planned));
     let served = network.traffic().sentByKind.replica;
     while (!idle.hasElapsed && node.members.live().some(isFinishing)) {
-      const poll = new Timeout(clock, POLL_MS);
+      using poll = new Timeout(clock, POLL_MS);
       await firstNotified([node.members.changes, poll]);
-      poll.cancel();
       if (network.traffic().sentByKind.replica > served) idle.restart();
       served = network.traffic().sentByKind.replica;
     }
-    idle.cancel();
   }
 }
 

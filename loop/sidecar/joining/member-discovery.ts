@@ -34,9 +34,8 @@ export async function discoverMembers(components: DiscoveryComponents, config: S
     return member !== undefined && (member.met || !member.live);
   };
   const knowsAll = () => members.everyLive(({ status }) => status !== null) && listed.every(isDiscovered);
-  const discovery = new Timeout(clock, DISCOVERY_MS);
+  using discovery = new Timeout(clock, DISCOVERY_MS);
   while (!discovery.hasElapsed && !knowsAll()) await firstNotified([members.changes, discovery]);
-  discovery.cancel();
   return listed.map(({ name }) => name);
 }
 

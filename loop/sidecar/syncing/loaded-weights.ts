@@ -113,17 +113,13 @@ export class LoadedWeights {
     const slack = SLACK_PASSES * localSteps * passRounds;
     const limits = new Map(members.live().map(({ name, samples }) => [name, Math.max(step, samples) + slack]));
     const hasGoneOn = (member: Member) => isFinishing(member) || member.samples > (limits.get(member.name) ?? 0);
-    const patience = new Timeout(clock, PATIENCE_MS);
-    try {
-      for (;;) {
-        const missing = members.live().filter((member) => contributes(member.status) && !phaseOf(member));
-        if (missing.length === 0) return true;
-        if (missing.some(hasGoneOn) || (patience.hasElapsed && this.#steps > slack)) return false;
-        await sleep(clock, POLL_MS, signal);
-        signal.throwIfAborted();
-      }
-    } finally {
-      patience.cancel();
+    using patience = new Timeout(clock, PATIENCE_MS);
+    for (;;) {
+      const missing = members.live().filter((member) => contributes(member.status) && !phaseOf(member));
+      if (missing.length === 0) return true;
+      if (missing.some(hasGoneOn) || (patience.hasElapsed && this.#steps > slack)) return false;
+      await sleep(clock, POLL_MS, signal);
+      signal.throwIfAborted();
     }
   }
 

@@ -48,9 +48,8 @@ export class LoopPriority {
   /** Waits for the sync that is in progress, if any. */
   readonly afterSync = async (): Promise<void> => {
     while (this.#clock.nowMs() < this.#untilMs) {
-      const timeout = new Timeout(this.#clock, IDLE_MS);
+      using timeout = new Timeout(this.#clock, IDLE_MS);
       await firstNotified([this.#released, timeout]);
-      timeout.cancel();
     }
   };
 }

@@ -150,32 +150,28 @@ export class ClosingPasses {
     let [totalBytes, lastRate] = [startBytes, 0];
     // Report the bytes that have probably arrived, because a published update may take long to cross the link.
     const carriedBytes = () => Math.min(this.#sentBytes, startBytes + (clock.nowMs() - startMs) * this.#bytesPerMs);
-    const progress = new PeriodicTasks(clock);
+    using progress = new PeriodicTasks(clock);
     progress.every(PROGRESS_MS, () => this.#reportProgress(carriedBytes(), 1 + Math.max(totalBytes, this.#sentBytes)));
-    try {
-      for (const [k, partition] of partitions.entries()) {
-        for (let done = 0; done < 1;) {
-          await engine.uplink.awaitRoom(1, isOver, signal);
-          if (isOver()) return lastRate;
-          const rest = [partOf(partition, 1 - done), ...partitions.slice(k + 1)];
-          const leastMs = (MIN_PASS_MS * (rest.length - done)) / partitions.length;
-          const { rate, bytes } = this.#plan(rest, limits, spentMs(), leastMs);
-          [totalBytes, lastRate] = [this.#sentBytes + bytes, rate];
-          const isAlone = engine.node.members.live().length === 0;
-          const { piece, share } = pacer.next(partition.index, done, isAlone ? 0 : bytesOf([partition], rate));
-          const sentBytes = await this.#publish(partition, piece, rate);
-          pacer.sent(sentBytes);
-          this.#sentBytes += sentBytes;
-          done += share;
-        }
+    for (const [k, partition] of partitions.entries()) {
+      for (let done = 0; done < 1;) {
+        await engine.uplink.awaitRoom(1, isOver, signal);
+        if (isOver()) return lastRate;
+        const rest = [partOf(partition, 1 - done), ...partitions.slice(k + 1)];
+        const leastMs = (MIN_PASS_MS * (rest.length - done)) / partitions.length;
+        const { rate, bytes } = this.#plan(rest, limits, spentMs(), leastMs);
+        [totalBytes, lastRate] = [this.#sentBytes + bytes, rate];
+        const isAlone = engine.node.members.live().length === 0;
+        const { piece, share } = pacer.next(partition.index, done, isAlone ? 0 : bytesOf([partition], rate));
+        const sentBytes = await this.#publish(partition, piece, rate);
+        pacer.sent(sentBytes);
+        this.#sentBytes += sentBytes;
+        done += share;
       }
-      await engine.uplink.awaitRoom(0, isOver, signal);
-      // Cap the estimated time at the elapsed time, in case the link is faster than estimated.
-      this.#spentMs = Math.min(spentMs(), this.#spentMs + clock.nowMs() - startMs);
-      return lastRate;
-    } finally {
-      progress.stop();
     }
+    await engine.uplink.awaitRoom(0, isOver, signal);
+    // Cap the estimated time at the elapsed time, in case the link is faster than estimated.
+    this.#spentMs = Math.min(spentMs(), this.#spentMs + clock.nowMs() - startMs);
+    return lastRate;
   }
 
   /**
