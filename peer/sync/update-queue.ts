@@ -69,7 +69,9 @@ export class UpdateQueue {
   drain(range: Range, visit: (position: number, sum: number) => void): void {
     for (const part of this.filledParts(range)) {
       const into = { positions: new Uint32Array(part.count), values: new Float32Array(part.count) };
-      const count = this.take(part, part.low, into);
+      const updates = this.remove(part);
+      const count = sumEntries(updates, part.low, into);
+      releaseAll(updates);
       for (let k = 0; k < count; k++) visit(part.low + into.positions[k]!, into.values[k]!);
     }
   }
@@ -93,19 +95,6 @@ export class UpdateQueue {
           if (isDropped(update.offset + update.positions[k]!)) update.values[k] = 0;
       }
     }
-  }
-
-  /**
-   * Removes a part that `filledParts` has yielded, sums its entries by position, and writes the sums to `into`. Returns
-   * the number of sums.
-   *
-   * @param origin The written positions are relative to this position.
-   */
-  take(part: Range, origin: number, into: EntrySums): number {
-    const updates = this.remove(part);
-    const count = sumEntries(updates, origin, into);
-    releaseAll(updates);
-    return count;
   }
 
   /** Removes a part that `filledParts` has yielded, and returns its entries. Pass them to `releaseAll` afterward. */

@@ -1,19 +1,14 @@
-import { createHash } from 'node:crypto';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { KEEP_SNAPSHOT_MS, KEPT_SNAPSHOTS, SHARE_SNAPSHOT_MS } from './constants.ts';
 
 /** An encoded snapshot and its version vector, captured at the same instant. */
-export interface EncodedSnapshot<Bytes extends ByteStore = ByteStore> {
-  readonly bytes: Bytes;
+export interface EncodedSnapshot {
+  readonly bytes: ByteStore;
   /** SHA-256 in hexadecimal. A large snapshot is hashed while it is written, so that hashing does not block the thread. */
-  readonly hash?: string;
-  readonly vector: readonly (readonly [OriginKey, number])[];
-}
-
-export interface CachedSnapshot extends EncodedSnapshot {
   readonly hash: string;
+  readonly vector: readonly (readonly [OriginKey, number])[];
 }
 
 /** A source's cache of recent snapshots, shared by receivers that join together and used to resume transfers. */
@@ -21,8 +16,8 @@ export class RecentSnapshots {
   readonly #clock: Clock;
   readonly #make: () => Promise<EncodedSnapshot>;
   /** Ordered from oldest to newest. */
-  readonly #cache: { readonly snapshot: CachedSnapshot; madeAtMs: number; cancelEviction: () => void }[] = [];
-  #making: Promise<CachedSnapshot> | null = null;
+  readonly #cache: { readonly snapshot: EncodedSnapshot; madeAtMs: number; cancelEviction: () => void }[] = [];
+  #making: Promise<EncodedSnapshot> | null = null;
   /** Incremented by `invalidate`. */
   #generation = 0;
   #closed = false;
@@ -36,7 +31,7 @@ export class RecentSnapshots {
    * Returns the newest snapshot if it is at most `SHARE_SNAPSHOT_MS` old, or else creates one. Concurrent callers share
    * the result.
    */
-  async current(): Promise<CachedSnapshot> {
+  async current(): Promise<EncodedSnapshot> {
     if (this.#making !== null) return this.#making;
     const newest = this.#cache.at(-1);
     if (newest !== undefined && this.#clock.nowMs() - newest.madeAtMs <= SHARE_SNAPSHOT_MS) return newest.snapshot;
@@ -55,7 +50,7 @@ export class RecentSnapshots {
   }
 
   /** Returns the cached snapshot with this hash and extends its lifetime, or returns null. */
-  find(hash: string): CachedSnapshot | null {
+  find(hash: string): EncodedSnapshot | null {
     const entry = this.#cache.find(({ snapshot }) => snapshot.hash === hash);
     if (entry === undefined) return null;
     entry.cancelEviction();
@@ -69,10 +64,9 @@ export class RecentSnapshots {
     for (const { cancelEviction } of this.#cache.splice(0)) cancelEviction();
   }
 
-  async #createAndCache(generation: number): Promise<CachedSnapshot> {
-    const made = await this.#make();
-    const hash = made.hash ?? createHash('sha256').update(made.bytes.subarray(0, made.bytes.length)).digest('hex');
-    const snapshot = { ...made, hash };
+  async #createAndCache(generation: number): Promise<EncodedSnapshot> {
+    const snapshot = await this.#make();
+    const { hash } = snapshot;
     if (this.#closed) return snapshot;
     // The hash is already cached if no update was applied since the last snapshot.
     this.#drop(hash);

@@ -5,7 +5,7 @@ import { withStallTimeout } from '../download.ts';
 import type { Channel, Network } from '../network.ts';
 import { MAX_REQUEST_BYTES, MAX_TRANSFERS, PIECE_BYTES, SNAPSHOT_PROTOCOL } from './constants.ts';
 import { decodeReceiverMessage, encodeSourceMessage, type ReceiverMessage, type SourceMessage } from './messages.ts';
-import { type CachedSnapshot, type EncodedSnapshot, RecentSnapshots } from './recent-snapshots.ts';
+import { type EncodedSnapshot, RecentSnapshots } from './recent-snapshots.ts';
 
 export interface SnapshotSourceInit {
   /** Returns whether `peer` has completed the handshake. Requests from other peers are rejected. */
@@ -99,7 +99,7 @@ export class SnapshotSource {
     }
   }
 
-  async #sendPieces(channel: Channel, { bytes, hash }: CachedSnapshot, answer: ReceiverMessage): Promise<void> {
+  async #sendPieces(channel: Channel, { bytes, hash }: EncodedSnapshot, answer: ReceiverMessage): Promise<void> {
     if (answer.kind !== 'send') throw violation('only one request is allowed per stream');
     if (answer.offset > bytes.length) throw violation('the offset is beyond the end of the snapshot');
     for (let at = answer.offset; at < bytes.length; at += PIECE_BYTES) {

@@ -1,5 +1,7 @@
+import { createHash } from 'node:crypto';
 import type { Channel, Network } from '../../protocols/network.ts';
 import { maxSnapshotBytes, SNAPSHOT_PROTOCOL } from '../../protocols/snapshot/constants.ts';
+import type { EncodedSnapshot } from '../../protocols/snapshot/recent-snapshots.ts';
 import {
   type FetchedSnapshot,
   fetchSnapshot,
@@ -25,6 +27,13 @@ export function snapshotBytes(length: number, seed: number | string = 1): Uint8A
   );
 }
 
+export function encodedSnapshot(
+  bytes: Uint8Array,
+  vector: EncodedSnapshot['vector'] = snapshotVector,
+): EncodedSnapshot {
+  return { bytes, vector, hash: createHash('sha256').update(bytes).digest('hex') };
+}
+
 /** A source of one snapshot, or of what `init` says, that admits everyone. */
 export function serveReplica(
   network: Network,
@@ -37,7 +46,7 @@ export function serveReplica(
     { network, clock },
     {
       admits: () => true,
-      snapshot: async () => ({ bytes, vector: snapshotVector }),
+      snapshot: async () => encodedSnapshot(bytes),
       samples: () => snapshotSamples,
       onInvalid: (peer, problem) => invalid.push(`${peer}: ${problem}`),
       ...init,

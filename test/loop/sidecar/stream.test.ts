@@ -187,11 +187,11 @@ test('the queue drops a synced range, and adds up the entries of different updat
   add([1, 3, 20, 30, 31, BLOCK_POSITIONS], [1, 2, 3, 4, 5, 6]);
   add([2, 3, 25, 31], [10, 20, 30, 40]);
   queue.drop({ low: 20, high: 30 });
-  const take = (low: number, high: number) =>
-    [...queue.filledParts({ low, high })].flatMap((part) => {
-      const into = { positions: new Uint32Array(part.count), values: new Float32Array(part.count) };
-      return Array.from({ length: queue.take(part, 0, into) }, (_, k) => `${into.positions[k]}: ${into.values[k]}`);
-    });
+  const take = (low: number, high: number) => {
+    const entries: string[] = [];
+    queue.drain({ low, high }, (position, sum) => entries.push(`${position}: ${sum}`));
+    return entries;
+  };
   expect(take(2, 31)).toEqual(['2: 10', '3: 22', '30: 4']);
   expect(take(0, 2 * BLOCK_POSITIONS)).toEqual(['1: 1', '31: 45', `${BLOCK_POSITIONS}: 6`]);
   expect(take(0, 2 * BLOCK_POSITIONS)).toEqual([]);

@@ -10,7 +10,7 @@ import type { OriginKey, PeerName } from '../../../src/sum/origin.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { frameLayout, frameOf } from '../../support/frames.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
-import { serveReplica, snapshotBytes, snapshotVector } from '../../support/snapshot-transfers.ts';
+import { encodedSnapshot, serveReplica, snapshotBytes, snapshotVector } from '../../support/snapshot-transfers.ts';
 import { UpdateNode } from '../../support/update-node.ts';
 
 const [lacking] = snapshotVector[0];
@@ -36,7 +36,7 @@ function catchUpOf(world: SimulatedWorld, node: UpdateNode, clock: Clock = world
 
 const serving = (world: SimulatedWorld, name: PeerName) =>
   UpdateNode.start(world, name, (_node, network) => {
-    const snapshot = async () => ({ bytes: snapshotBytes(100), vector: [...snapshotVector, known] });
+    const snapshot = async () => encodedSnapshot(snapshotBytes(100), [...snapshotVector, known]);
     serveReplica(network, world.clock, snapshotBytes(100), { snapshot });
   });
 

@@ -4,6 +4,7 @@ import { RecentSnapshots } from '../../../protocols/snapshot/recent-snapshots.ts
 import { MurmurError } from '../../../src/support/errors.ts';
 import { failureOf } from '../../support/failures.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
+import { encodedSnapshot } from '../../support/snapshot-transfers.ts';
 
 /** Creates one-byte snapshots with a counter that stops while `frozen` is set. */
 function counted(world: SimulatedWorld) {
@@ -11,7 +12,7 @@ function counted(world: SimulatedWorld) {
   const snapshots = new RecentSnapshots(world.clock, async () => {
     const number = ++state.made;
     await world.pass(100);
-    return { bytes: Uint8Array.of(state.frozen ? 0 : number), vector: [] };
+    return encodedSnapshot(Uint8Array.of(state.frozen ? 0 : number), []);
   });
   return { snapshots, state };
 }
@@ -109,7 +110,7 @@ test('a failed snapshot is retried on the next request', () => {
     let tries = 0;
     const snapshots = new RecentSnapshots(world.clock, async () => {
       if (++tries === 1) throw new MurmurError({ code: 'STREAM_CLOSED', peer: 'p', problem: 'gone' });
-      return { bytes: Uint8Array.of(1), vector: [] };
+      return encodedSnapshot(Uint8Array.of(1), []);
     });
     await failureOf(snapshots.current(), 'STREAM_CLOSED');
     expect((await snapshots.current()).bytes).toEqual(Uint8Array.of(1));

@@ -19,7 +19,13 @@ import {
 } from '../../../protocols/snapshot/messages.ts';
 import { failureOf } from '../../support/failures.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
-import { fetchFrom, serveReplica, snapshotBytes, snapshotVector } from '../../support/snapshot-transfers.ts';
+import {
+  encodedSnapshot,
+  fetchFrom,
+  serveReplica,
+  snapshotBytes,
+  snapshotVector,
+} from '../../support/snapshot-transfers.ts';
 
 const bytes = snapshotBytes(PIECE_BYTES + 100);
 const snapshotHash = createHash('sha256').update(bytes).digest('hex');
@@ -137,7 +143,7 @@ describe('a source', () => {
     let made = 0;
     const snapshot = async () => {
       made++;
-      return { bytes: long, vector: snapshotVector };
+      return encodedSnapshot(long);
     };
     const source = await world.start('s', (network) => {
       served = serveReplica(network, world.clock, long, { snapshot });

@@ -10,6 +10,7 @@ import { failureOf } from '../../support/failures.ts';
 import { cutAfter, largeSnapshot, largeSnapshotHash, meetReplica } from '../../support/replica-meeting.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
 import {
+  encodedSnapshot,
   fetchFrom,
   serveReplica,
   snapshotBytes,
@@ -57,7 +58,7 @@ describe('a snapshot', () => {
       const { start, snapshot } = randomReplica(seededRandom(3), { size: 40_000, origins: 3, updates: 10 });
       const encoded = joinPieces(encodeBlockSnapshot(snapshot, start));
       const { fetch } = await meetReplica(world, {
-        snapshot: async () => ({ bytes: encoded, vector: snapshot.vector }),
+        snapshot: async () => encodedSnapshot(encoded, snapshot.vector),
       });
       const replica = await fetch();
       expect(replica!.bytes).toEqual(encoded);
@@ -105,10 +106,7 @@ describe('a snapshot', () => {
     const world = new SimulatedWorld({ latencyMs: 10, bytesPerSecond: 2 ** 18 });
     return world.run(async () => {
       let made = 0;
-      const snapshot = async () => ({
-        bytes: made++ === 0 ? largeSnapshot : snapshotBytes(100),
-        vector: snapshotVector,
-      });
+      const snapshot = async () => encodedSnapshot(made++ === 0 ? largeSnapshot : snapshotBytes(100));
       const { fetch, fetchAs, channels } = await meetReplica(world, { snapshot });
       const onProgress = cutAfter(2 ** 21, channels, () => void fetchAs('late'));
       const replica = await fetch({ onProgress });

@@ -4,7 +4,7 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import { failureOf } from '../../support/failures.ts';
 import { largeSnapshot, largeSnapshotHash, meetReplica } from '../../support/replica-meeting.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
-import { snapshotVector } from '../../support/snapshot-transfers.ts';
+import { encodedSnapshot } from '../../support/snapshot-transfers.ts';
 
 describe('a source', () => {
   test('shares one snapshot among simultaneous receivers, and creates a new one later', () => {
@@ -14,7 +14,7 @@ describe('a source', () => {
       const snapshot = async () => {
         made++;
         await world.pass(300);
-        return { bytes: largeSnapshot, vector: snapshotVector };
+        return encodedSnapshot(largeSnapshot);
       };
       const { fetch, fetchAs } = await meetReplica(world, { snapshot });
       const replicas = await Promise.all([fetch(), fetchAs('a'), fetchAs('b'), fetchAs('c')]);
@@ -99,7 +99,7 @@ describe('a source', () => {
       const { fetch } = await meetReplica(world, {
         snapshot: async () => {
           if (++asked < 3) throw new MurmurError({ code: 'TIMED_OUT', waitedFor: 'it', timeoutMs: 1, hint: 'wait' });
-          return { bytes: largeSnapshot, vector: snapshotVector };
+          return encodedSnapshot(largeSnapshot);
         },
       });
       expect((await fetch())!.snapshotHash).toBe(largeSnapshotHash);

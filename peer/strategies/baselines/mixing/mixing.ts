@@ -10,30 +10,17 @@ import type { Inbox } from '../../../feeds/inbox.ts';
 import type { Members } from '../../../membership/members.ts';
 import type { Coordinator, CreateCoordinator } from '../../coordinator.ts';
 import { withoutUpdates } from '../isolation.ts';
-import { AsynchronousServer } from './asynchronous-server.ts';
-import { FragmentAverages } from './fragment-averages.ts';
 import type { Mixer, MixerComponents } from './mixer.ts';
 import { OwnModel, type OwnModelComponents } from './own-model.ts';
-import { PairAverages } from './pair-averages.ts';
 
-/** The algorithms by which peers without a shared sum combine their models. */
-export type MixingName = 'pairs' | 'fragments' | 'server' | 'server-by-age';
+type CreateMixer = (components: MixerComponents) => Mixer;
 
-const mixers: Readonly<Record<MixingName, (components: MixerComponents) => Mixer>> = {
-  pairs: (components) => new PairAverages(components),
-  fragments: (components) => new FragmentAverages(components),
-  server: (components) => new AsynchronousServer(components, () => 1),
-  // The weight is 1 if the workers send their updates in strict rotation, and lower for staler updates.
-  'server-by-age': (components) =>
-    new AsynchronousServer(components, (staleness, workers) => workers / (staleness + 1)),
-};
-
-/** Returns a coordinator that combines the peers' models with the algorithm `name`. */
-export function mixingBy(name: MixingName): CreateCoordinator {
+/** Returns a coordinator that combines the models of peers without a shared sum. */
+export function mixingBy(createMixer: CreateMixer): CreateCoordinator {
   return ({ config, admits, onInvalid, ...components }) => {
     const random = seededRandom(config.seed).fork('mixing').fork(components.identity.peer);
     return new Mixing(
-      name,
+      createMixer,
       { ...components, random, exchange: config.exchange },
       { size: config.layout.size, admits, onInvalid },
     );
@@ -58,7 +45,7 @@ class Mixing implements Coordinator {
   #isBusy = false;
   #isPaused = false;
 
-  constructor(name: MixingName, components: MixingComponents, init: Omit<ModelChannelsInit, 'receive'>) {
+  constructor(createMixer: CreateMixer, components: MixingComponents, init: Omit<ModelChannelsInit, 'receive'>) {
     const { network, members, random, inbox, exchange } = components;
     ({ feeds: this.feeds, catchUp: this.catchUp } = withoutUpdates());
     this.#arrivals = inbox.arrivals;
@@ -71,16 +58,15 @@ class Mixing implements Coordinator {
           throw this.#isPaused ? streamClosed(from, 'sent a model after this peer stopped training') : error;
         });
       },
-      admits: init.admits,
     });
-    this.#mixer = mixers[name]({
+    this.#mixer = createMixer({
       model: new OwnModel(components),
       channels: this.#channels,
       self: network.self,
       others: () =>
         members
           .live()
-          .map(({ name: peer }) => peer)
+          .map(({ name }) => name)
           .filter((peer) => network.connected.has(peer))
           .sort(),
       random,
