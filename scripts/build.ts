@@ -167,7 +167,8 @@ const { outputFiles, metafile } = await build({
   target: 'node24',
   external: separate,
   // The built-in scenarios import the package by its name, so that their copies run anywhere.
-  alias: { murmuration: './api/index.ts' },
+  // `weald` is libp2p's port of `debug`, which would `require` an ES module.
+  alias: { murmuration: './api/index.ts', debug: 'weald' },
   plugins: [placed, versionOnly, tensorFlow, optionalAddon],
   define: buildConstants(),
   legalComments: 'none',

@@ -1,8 +1,7 @@
 import type { AccumulatorClient } from '../../peer/accumulator/accumulator-client.ts';
 import { AccumulatorHost } from '../../peer/accumulator/accumulator-host.ts';
-import { Engine } from '../../peer/engine/engine.ts';
-import type { OwnLoopRun, PeerEvent } from '../../peer/events/events.ts';
-import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
+import { Engine, type EngineComponents, type EngineInit } from '../../peer/engine/engine.ts';
+import type { OwnLoopRun } from '../../peer/events/events.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import type { Streaming } from '../../peer/planner/time-to-result.ts';
 import { ClosingPasses } from '../../peer/sync/closing/closing-passes.ts';
@@ -13,17 +12,13 @@ import { streamPlanningOf } from '../../peer/sync/stream-settings.ts';
 import { UpdateEncoder } from '../../peer/sync/update-encoder.ts';
 import type { ControlVariates } from '../../peer/sync/variates/control-variates.ts';
 import type { Criterion } from '../../protocols/evaluation/messages.ts';
-import type { Network } from '../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
-import { peerRandom, type SwarmConfig } from '../../src/config/swarm-config.ts';
+import { peerRandom } from '../../src/config/swarm-config.ts';
 import { inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
-import type { Identity } from '../../src/sum/identity.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
-import type { Clock } from '../../src/system/clock.ts';
 import type { Disk } from '../../src/system/disk.ts';
-import type { MemoryUse } from '../../src/system/process-memory.ts';
 import { BestModelKeeper } from './evaluation/best-model.ts';
 import { LoopEvaluation } from './evaluation/loop-evaluation.ts';
 import { FinalAverage } from './finishing/final-average.ts';
@@ -47,9 +42,7 @@ import { LoopSync, syncDepthOf } from './syncing/loop-sync.ts';
 /** Larger models never wait for the other peers, so that a sync costs only the copies. */
 const MAX_WAITING_PARAMETERS = 2 ** 22;
 
-export interface SidecarComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface SidecarComponents extends Pick<EngineComponents, 'network' | 'clock' | 'memory' | 'arePeersStarting'> {
   /** Required for a state folder. */
   readonly disk?: Disk;
   readonly createSpool: CreateSpool;
@@ -59,15 +52,11 @@ export interface SidecarComponents {
   readonly cpuMs?: () => number;
   /** See `StreamCostMeter.charged`. */
   readonly chargedCosts?: StreamCosts | undefined;
-  readonly memory?: () => MemoryUse;
-  /** See `BootstrapComponents`. */
-  readonly arePeersStarting?: (() => boolean) | undefined;
   /** Defaults to no threads. */
   readonly pool?: JobPool;
 }
 
-export interface SidecarInit {
-  readonly config: SwarmConfig;
+export interface SidecarInit extends Pick<EngineInit, 'config' | 'shard' | 'identity' | 'join' | 'job' | 'emit'> {
   readonly model: ModelLayout;
   readonly run: OwnLoopRun;
   /** The name of the loop's framework, for the `ready` event. */
@@ -83,11 +72,6 @@ export interface SidecarInit {
   readonly isReplay?: boolean | undefined;
   /** The steps at which the loop's trainer ends, if it has one. */
   readonly plannedSteps?: number | null | undefined;
-  readonly shard: OwnShard;
-  readonly identity: Identity;
-  readonly join: readonly string[];
-  /** See `HelloOptions`. */
-  readonly job?: string | undefined;
   /** The limit on the average upload rate in bytes per second, or null for none. */
   readonly budget: number | null;
   /** The memory limit of the update log. */
@@ -103,7 +87,6 @@ export interface SidecarInit {
   readonly keepBest: Criterion | null;
   /** The folder for checkpoints, or null to write none. */
   readonly state: string | null;
-  readonly emit: (event: PeerEvent) => void;
 }
 
 export interface SidecarParts {

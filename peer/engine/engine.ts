@@ -1,4 +1,3 @@
-import type { Status } from '../../protocols/status/messages.ts';
 import { isGossip } from '../../src/config/swarm-config.ts';
 import { peerOf } from '../../src/sum/origin.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
@@ -16,7 +15,7 @@ import { Checkpointer, DEFAULT_CHECKPOINT_SECONDS, type RunIdentity } from './ch
 import { Completion, type FinishOptions, type FinishReason } from './completion.ts';
 import { RoundDriver } from './round-driver.ts';
 import { type StartupHooks, startUp } from './startup.ts';
-import { SwarmNode, type SwarmNodeComponents, type SwarmNodeInit } from './swarm-node.ts';
+import { type ClientStatus, SwarmNode, type SwarmNodeComponents, type SwarmNodeInit } from './swarm-node.ts';
 import { Uplink } from './uplink.ts';
 
 export interface EngineComponents extends SwarmNodeComponents {
@@ -35,7 +34,7 @@ export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'state
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
   readonly checkpointSeconds?: number | undefined;
   /** Returns the client's part of the status message. */
-  readonly status: () => Pick<Status, 'confirmedAtSamples' | 'compressionStart' | 'conflict' | 'replica' | 'loop'>;
+  readonly status: () => ClientStatus;
 }
 
 /**

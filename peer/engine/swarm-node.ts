@@ -43,8 +43,10 @@ export interface SwarmNodeComponents
   readonly readStatus?: typeof decodeStatus;
 }
 
-export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'createDelivery' | 'onArrival'> {
-  readonly config: SwarmConfig;
+export type ClientStatus = Pick<Status, 'confirmedAtSamples' | 'compressionStart' | 'conflict' | 'replica' | 'loop'>;
+
+export interface SwarmNodeInit
+  extends Pick<ExchangeInit, 'sendsReceipts' | 'createDelivery' | 'onArrival' | 'config' | 'logBytes'> {
   /** Replaces the default count of the swarm's samples. */
   readonly createSwarmClock?: ((members: Members, config: SwarmConfig) => SwarmClock) | undefined;
   readonly shard: OwnShard;
@@ -54,24 +56,11 @@ export interface SwarmNodeInit extends Pick<ExchangeInit, 'sendsReceipts' | 'cre
   /** See `HelloOptions`. */
   readonly job?: string | undefined;
   readonly emit: (event: PeerEvent) => void;
-  /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
-  readonly logBytes?: number | undefined;
   /** The path of the peer's state, for use in messages. */
   readonly statePlace?: string | undefined;
   /** Returns the parts of the status message that depend on training. */
-  readonly progress: () => Pick<
-    Status,
-    | 'confirmedAtSamples'
-    | 'compressionStart'
-    | 'conflict'
-    | 'replica'
-    | 'loop'
-    | 'capacity'
-    | 'forwarder'
-    | 'absentShards'
-  > & {
-    readonly isStopped: boolean;
-  };
+  readonly progress: () => ClientStatus &
+    Pick<Status, 'capacity' | 'forwarder' | 'absentShards'> & { readonly isStopped: boolean };
   readonly explainMismatch?: ExplainMismatch;
   /** Called after each status message from another peer. */
   readonly onStatus?: (from: PeerName) => void;
@@ -168,7 +157,7 @@ export class SwarmNode {
     const onDuplicate = () => this.#duplicate.abort(duplicateFailure(init.statePlace));
     this.exchange = new Exchange(
       { ...components, identity, members, connector, swarm, reporter, delays: meters.delays },
-      { ...init, logBytes: init.logBytes, onInvalid, onDuplicate, announce: () => this.announce() },
+      { ...init, onInvalid, onDuplicate, announce: () => this.announce() },
     );
     this.#neighbors = new Neighbors(
       { network, clock, members, dialer: connector.dialer, exchange: this.exchange },

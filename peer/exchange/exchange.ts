@@ -1,4 +1,4 @@
-import { MIN_PROGRESS_BYTES, type Network, streamClosed } from '../../protocols/network.ts';
+import { MIN_PROGRESS_BYTES, streamClosed } from '../../protocols/network.ts';
 import { PIECE_BYTES } from '../../protocols/snapshot/constants.ts';
 import { SnapshotSource } from '../../protocols/snapshot/snapshot-source.ts';
 import type { Frame } from '../../protocols/updates/frame.ts';
@@ -8,16 +8,13 @@ import { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { isGossip, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { ArrivedFrame, PublishedFrame } from '../accumulator/update-frames.ts';
 import { CatchUp, type CatchUpComponents } from '../catch-up/catch-up.ts';
-import type { EventReporter } from '../events/event-reporter.ts';
 import { DirectFeeds } from '../feeds/direct-feeds.ts';
 import type { FeedRunnerInit } from '../feeds/feed-runner.ts';
 import type { Feeds } from '../feeds/feeds.ts';
@@ -26,9 +23,7 @@ import { Inbox, type InboxInit } from '../feeds/inbox.ts';
 import type { Connector } from '../membership/connector.ts';
 import { Expulsions } from '../membership/expulsions.ts';
 import { FingerTable } from '../membership/finger-table.ts';
-import type { Members } from '../membership/members.ts';
 import type { DelayMeter } from '../progress/delay-meter.ts';
-import type { SwarmClock } from '../progress/swarm-clock.ts';
 import type { CatchingUp, Delivery, DeliveryComponents } from './delivery.ts';
 import { DuplicateDetector } from './duplicate-identity.ts';
 
@@ -46,24 +41,16 @@ export function defaultLogBytes({ size }: TensorLayout): number {
   return Math.min(MAX_LOG_BYTES, Math.max(MIN_LOG_BYTES, LOG_REPLICAS * size * Float32Array.BYTES_PER_ELEMENT));
 }
 
-export interface ExchangeComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface ExchangeComponents extends Omit<CatchUpComponents, 'inbox' | 'log' | 'feeds'> {
   readonly accumulator: CatchUpComponents['accumulator'] & Pick<AccumulatorHost, 'snapshot'>;
-  readonly identity: Identity;
-  readonly members: Members;
   readonly connector: Connector;
-  readonly swarm: SwarmClock;
   readonly delays: DelayMeter;
-  readonly reporter: EventReporter;
   /** Decodes received updates. Defaults to a new reader. */
   readonly reader?: UpdateReader | undefined;
   /** Awaited before received updates are decoded. */
   readonly pause?: () => Promise<void>;
   /** See `UpdateFeedInit`. */
   readonly prepare?: ((frame: Uint8Array) => Promise<void>) | undefined;
-  /** Provides the storage for a downloaded snapshot. Defaults to memory. */
-  readonly allocate?: CatchUpComponents['allocate'];
 }
 
 export interface ExchangeInit {
@@ -72,7 +59,7 @@ export interface ExchangeInit {
   readonly sendsReceipts: boolean;
   readonly createDelivery?: ((components: DeliveryComponents) => Delivery) | undefined;
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
-  readonly logBytes: number | undefined;
+  readonly logBytes?: number | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
   /** Called for each update that is received, after it has been logged. */
   readonly onArrival: InboxInit['onArrival'];

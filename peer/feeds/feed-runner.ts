@@ -1,7 +1,7 @@
 import { MIN_PROGRESS_BYTES, type Network } from '../../protocols/network.ts';
 import { maxFrameBytes, maxSourceMessageBytes } from '../../protocols/updates/constants.ts';
 import type { Scope } from '../../protocols/updates/scope.ts';
-import { UpdateFeed } from '../../protocols/updates/update-feed.ts';
+import { UpdateFeed, type UpdateFeedInit } from '../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure } from '../../src/support/errors.ts';
@@ -27,13 +27,8 @@ const SLOW_BYTES_PER_MS = 1_250;
  */
 const MAX_QUEUED_MS = 120_000;
 
-export interface FeedRunnerInit {
+export interface FeedRunnerInit extends Pick<UpdateFeedInit, 'ackEvery' | 'sendsReceipts' | 'pause' | 'prepare'> {
   readonly layout: TensorLayout;
-  /** See `UpdateFeedInit`. */
-  readonly ackEvery: number;
-  readonly sendsReceipts?: boolean;
-  readonly pause?: (() => Promise<void>) | undefined;
-  readonly prepare?: ((frame: Uint8Array) => Promise<void>) | undefined;
   readonly onInvalid: (peer: PeerName, problem: string) => void;
   /** Called if the log of `source` starts at `floor` for `origin`, which is beyond what this peer has received. */
   readonly onTooFarBehind: (origin: OriginKey, source: PeerName, floor: number) => void;

@@ -1,12 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LowRankFactors } from '../../protocols/variates/messages.ts';
-import type { Scores } from '../../src/config/metrics.ts';
 import { peerRandom } from '../../src/config/swarm-config.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { areFinite } from '../../src/sum/fixed-point.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
-import type { Warning } from '../../src/support/warnings.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { LearnerInfo } from '../accumulator/accumulator-client.ts';
 import type { BatchLosses, LossProbe } from '../accumulator/guards/loss-probe.ts';
@@ -18,7 +16,7 @@ import type { ReplicaSize } from '../sync/replica-schedule.ts';
 import type { SyncedTensor } from '../sync/synced-tensor.ts';
 import { GradientCorrector } from '../sync/variates/gradient-corrector.ts';
 import { HostWeightStore } from './host-weight-store.ts';
-import type { EvaluationScope, Learner, LearnerSetup, LocalRound } from './learner.ts';
+import type { EvaluationScope, Learner, LearnerScores, LearnerSetup, LocalRound } from './learner.ts';
 import { LocalWeights, type SharedCopy } from './local-weights.ts';
 import { matrixLayoutOf } from './matrix-layout.ts';
 import type { RowSample, WeightChanges, WeightStore } from './weight-store.ts';
@@ -78,17 +76,11 @@ export interface Upload {
 }
 
 /** The result of evaluating the shared weights in the form in which they would be saved. */
-export interface ReplicaScores extends Scores {
-  /** See `LearnerScores`. */
-  readonly referenceLoss?: number;
+export interface ReplicaScores extends LearnerScores {
   /** The accuracy of the local weights. Null except in the final evaluation of a task that has an accuracy. */
   readonly latentAccuracy: number | null;
   /** The size that the model file would have, or null if the target does not limit it. */
   readonly replicaBytes: number | null;
-  /** See `LearnerScores`. */
-  readonly isCompressed?: boolean | undefined;
-  /** See `LearnerScores`. */
-  readonly warnings?: readonly Warning[];
   /** Whether the whole test set was used. */
   readonly whole: boolean;
   readonly tookMs: number;

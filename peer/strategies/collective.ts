@@ -1,5 +1,4 @@
 import { setMaxListeners } from 'node:events';
-import type { Network } from '../../protocols/network.ts';
 import { allGather, gatheredLength } from '../../protocols/reduce/all-gather.ts';
 import type { AllReduceInput, AllReduceResult } from '../../protocols/reduce/all-reduce.ts';
 import { type AllReduceAlgorithm, allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
@@ -7,7 +6,6 @@ import type { Contribution } from '../../protocols/reduce/messages.ts';
 import { ReduceChannels } from '../../protocols/reduce/reduce-channels.ts';
 import { maxFrameBytes } from '../../protocols/updates/constants.ts';
 import { FrameReader, type UpdateReader } from '../../protocols/updates/update-reader.ts';
-import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { extentOf } from '../../src/codecs/gaps.ts';
 import { invalidUpdate } from '../../src/codecs/update-codec.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
@@ -16,16 +14,13 @@ import type { MethodStates } from '../../src/methods/method-states.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import { fixedPointUnit, isWithin } from '../../src/sum/fixed-point.ts';
-import type { Identity } from '../../src/sum/identity.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
-import type { Clock } from '../../src/system/clock.ts';
+import type { DeliveryComponents } from '../exchange/delivery.ts';
 import type { Feeds } from '../feeds/feeds.ts';
-import type { Inbox } from '../feeds/inbox.ts';
 import type { Member } from '../membership/member.ts';
-import type { Members } from '../membership/members.ts';
 import type { CreateCoordinator, OuterStep } from './coordinator.ts';
 import { framesOfSum } from './local-frames.ts';
 
@@ -73,27 +68,20 @@ export function reducingBy(
   };
 }
 
-export interface CollectiveComponents {
-  readonly network: Network;
-  readonly clock: Clock;
-  readonly members: Members;
-  readonly inbox: Inbox;
-  readonly identity: Identity;
-  readonly source: UpdateSource;
+export interface CollectiveComponents
+  extends Pick<DeliveryComponents, 'network' | 'clock' | 'members' | 'inbox' | 'identity' | 'source'> {
   readonly reader: UpdateReader;
   /** The feeds that deliver the remaining updates after the collective is dissolved. */
   readonly direct: Feeds;
 }
 
-export interface CollectiveInit {
+export interface CollectiveInit extends Pick<DeliveryComponents, 'admits' | 'onInvalid'> {
   readonly sum: Reduction;
   /** The planned number of peers. */
   readonly planned: number;
   readonly layout: TensorLayout;
   /** Applied to each sum. If null, the sum is used unchanged. */
   readonly outerStep: OuterStep | null;
-  readonly admits: (peer: PeerName) => Promise<boolean>;
-  readonly onInvalid: (peer: PeerName, problem: string) => void;
 }
 
 /**

@@ -1,14 +1,12 @@
 import type { Engine } from '../../../peer/engine/engine.ts';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
-import type { OwnLoopRun } from '../../../peer/events/events.ts';
 import type { Member } from '../../../peer/membership/member.ts';
 import { MAX_STEPS } from '../../../peer/planner/round-plan.ts';
-import type { Launch } from '../../../protocols/tensors/messages.ts';
-import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { formatCount } from '../../../src/support/format.ts';
 import type { LoopStatusBoard } from '../loop-status.ts';
+import type { SidecarInit } from '../sidecar-parts.ts';
 import { olderStateError } from '../storage/resume-checks.ts';
 import { discoverMembers } from './member-discovery.ts';
 import { requireSameOptions } from './same-start.ts';
@@ -36,11 +34,7 @@ export interface LoopStartupComponents extends AgreementComponents {
   readonly hasPrunedStart: () => boolean;
 }
 
-export interface LoopStartupInit {
-  readonly config: SwarmConfig;
-  readonly launch: Launch;
-  readonly run: OwnLoopRun;
-  readonly state: string | null;
+export interface LoopStartupInit extends Pick<SidecarInit, 'config' | 'launch' | 'run' | 'state'> {
   readonly signal: AbortSignal;
 }
 

@@ -1,20 +1,12 @@
-import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
-import type { Network } from '../../../protocols/network.ts';
 import { fetchPaths, type MemberPath } from '../../../protocols/paths/paths.ts';
 import { isGossip, type SwarmConfig } from '../../../src/config/swarm-config.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
-import type { Clock } from '../../../src/system/clock.ts';
+import type { AgreementComponents } from './start-agreement.ts';
 
 /** A live member connects to a new peer and sends its status within this time, even if the first dial fails. */
 const DISCOVERY_MS = 8_000;
-
-interface DiscoveryComponents {
-  readonly node: SwarmNode;
-  readonly network: Network;
-  readonly clock: Clock;
-}
 
 /**
  * Waits until this peer has met the peers that a neighbor is connected to. A late joiner needs them to find out whether
@@ -23,7 +15,7 @@ interface DiscoveryComponents {
  *
  * @returns The other members that the neighbor has listed, whether or not this peer could meet them.
  */
-export async function discoverMembers(components: DiscoveryComponents, config: SwarmConfig): Promise<PeerName[]> {
+export async function discoverMembers(components: AgreementComponents, config: SwarmConfig): Promise<PeerName[]> {
   const { node, clock } = components;
   const { members } = node;
   const listed = await membersOfNeighbor(components);
@@ -39,7 +31,7 @@ export async function discoverMembers(components: DiscoveryComponents, config: S
   return listed.map(({ name }) => name);
 }
 
-async function membersOfNeighbor(components: DiscoveryComponents): Promise<MemberPath[]> {
+async function membersOfNeighbor(components: AgreementComponents): Promise<MemberPath[]> {
   const { node, network } = components;
   for (const { name } of node.members.live().filter((member) => network.connected.has(member.name))) {
     try {

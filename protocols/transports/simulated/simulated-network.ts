@@ -1,7 +1,6 @@
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Random } from '../../../src/support/random.ts';
-import type { Clock } from '../../../src/system/clock.ts';
 import {
   type Channel,
   type ChannelOptions,
@@ -16,7 +15,7 @@ import { addressOf, parseAddress } from './addresses.ts';
 import { Connection, type ConnectionEnd } from './connection.ts';
 import type { ConnectionEpochs } from './connection-epochs.ts';
 import { type ConnectAttempt, type DialState, firstToAnswer } from './dial.ts';
-import { SimulatedGossip } from './gossip.ts';
+import { type SharedGossipState, SimulatedGossip } from './gossip.ts';
 import { AccessLink, Link } from './link.ts';
 import type { Links } from './link-settings.ts';
 import type { NetworkPartitions } from './network-partitions.ts';
@@ -28,8 +27,7 @@ import type { Trace } from './trace.ts';
 const CONNECT_RETRY_MS = 1_000;
 
 /** State shared by all networks of one hub. */
-export interface HubState {
-  readonly clock: Clock;
+export interface HubState extends SharedGossipState {
   readonly random: Random;
   links: Links;
   readonly networkPartitions: NetworkPartitions;
@@ -39,7 +37,6 @@ export interface HubState {
   readonly ending: Set<Link>;
   /** The networks that have started and have not stopped or crashed. */
   readonly running: Map<PeerName, SimulatedNetwork>;
-  readonly numbers: Map<PeerName, number>;
 }
 
 interface Handler {
