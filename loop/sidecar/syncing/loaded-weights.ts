@@ -2,7 +2,7 @@ import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host
 import { isFinishing } from '../../../peer/engine/completion.ts';
 import type { Engine } from '../../../peer/engine/engine.ts';
 import { contributes, type Member } from '../../../peer/membership/member.ts';
-import { awaitUpdates, missingUpdates } from '../../../peer/sync/closing/arrivals.ts';
+import { awaitUpdates } from '../../../peer/sync/closing/arrivals.ts';
 import { type LoopWeights, requireFiniteWeights } from '../../../peer/sync/loop-weights.ts';
 import type { PartitionSync } from '../../../peer/sync/partition-sync.ts';
 import type { LoopStatus } from '../../../protocols/status/messages.ts';
@@ -113,17 +113,13 @@ export class LoadedWeights {
     const slack = SLACK_PASSES * localSteps * passRounds;
     const limits = new Map(members.live().map(({ name, samples }) => [name, Math.max(step, samples) + slack]));
     const hasGoneOn = (member: Member) => isFinishing(member) || member.samples > (limits.get(member.name) ?? 0);
-    const patience = new Timeout(clock, PATIENCE_MS);
-    try {
-      for (;;) {
-        const missing = members.live().filter((member) => contributes(member.status) && !phaseOf(member));
-        if (missing.length === 0) return true;
-        if (missing.some(hasGoneOn) || (patience.hasElapsed && this.#steps > slack)) return false;
-        await sleep(clock, POLL_MS, signal);
-        signal.throwIfAborted();
-      }
-    } finally {
-      patience.cancel();
+    using patience = new Timeout(clock, PATIENCE_MS);
+    for (;;) {
+      const missing = members.live().filter((member) => contributes(member.status) && !phaseOf(member));
+      if (missing.length === 0) return true;
+      if (missing.some(hasGoneOn) || (patience.hasElapsed && this.#steps > slack)) return false;
+      await sleep(clock, POLL_MS, signal);
+      signal.throwIfAborted();
     }
   }
 
@@ -137,12 +133,7 @@ export class LoadedWeights {
   #awaitUpdates(signal: AbortSignal): Promise<void> {
     const { engine, clock } = this.#components;
     const { node, rounds } = engine;
-    return awaitUpdates(
-      { node, clock, rounds },
-      (member) => missingUpdates(node, member) === 0,
-      this.#config.peers,
-      signal,
-    );
+    return awaitUpdates({ node, clock, rounds }, this.#config.peers, signal);
   }
 
   #announce(phase: LoopStatus['loadPhase']): void {
