@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import { type SimulationFlags, withSimulationFlags } from '../loop/simulator/simulation-options.ts';
 import type { LoggedTarget } from '../src/config/metrics.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { configError } from '../src/support/errors.ts';
 import { parseBudget, parsePeers, parseSeed, parseStepTime, parseUplink } from './flags.ts';
 import { targetOption } from './report.ts';
 import { executeLocally } from './script/execute.ts';
@@ -45,12 +45,7 @@ export const execCommand = takesSimulation(
     const definition = withSimulationFlags({ command, peers, target, budget, seed, mode }, flags);
     if (mode === 'real' && definition.simulation !== undefined) {
       const problem = 'real peers have no simulated links or steps';
-      throw new MurmurError({
-        code: 'CONFIG_INVALID',
-        field: '--mode',
-        problem,
-        hint: 'remove it, or the flags of the simulation',
-      });
+      throw configError('--mode', problem, 'remove it, or the flags of the simulation');
     }
     process.exitCode = await executeLocally(definition, flags);
   });

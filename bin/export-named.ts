@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { exportSafetensors, packableTensors, quantizationConfig } from '../src/formats/safetensors/export-named.ts';
 import { withJsonMember } from '../src/formats/safetensors/json-member.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { configError, MurmurError } from '../src/support/errors.ts';
 import { nodeDisk } from '../src/system/disk.ts';
 import { openNamedModelFile } from '../src/system/named-model-file.ts';
 import { saveOutput } from './save-output.ts';
@@ -37,5 +37,5 @@ async function configWith(path: string, quantization: object): Promise<string> {
 }
 
 export function unsupported(problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: '--to', problem, hint });
+  return configError('--to', problem, hint);
 }

@@ -3,12 +3,12 @@ import type { Command } from 'commander';
 import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { type BackendName, backendNames } from '../src/config/backends.ts';
 import { MAX_PEERS } from '../src/config/swarm-config.ts';
-import { configError, MurmurError } from '../src/support/errors.ts';
+import { configError, type MurmurError } from '../src/support/errors.ts';
 import { MAX_TRIALS } from '../trainer/compare/exchange-trials.ts';
 
 function wrong(field: string, expected: string, text: string, hint: string): MurmurError {
   const problem = `expected ${expected}, got ${JSON.stringify(text)}`;
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  return configError(field, problem, hint);
 }
 
 /** Returns a parser for integers from `least` to `most`, inclusive. */

@@ -4,7 +4,7 @@ import { MAX_NAMED_RELAYS } from '../protocols/transports/libp2p/relay/constants
 import { formatInvitation, MAX_INVITED_ADDRESSES } from '../runner/keys/invitation.ts';
 import { readGivenKey, userKeyFile } from '../runner/keys/run-key.ts';
 import { manifestDigest } from '../src/config/run-identity.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { configError } from '../src/support/errors.ts';
 import { PRIVATE_FILE_MODE } from '../src/system/private-files.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { readManifest } from '../trainer/run/manifest-file.ts';
@@ -34,7 +34,7 @@ export const inviteCommand = new Command('invite')
     async (file: string | undefined, { key: keyFile, join = [], relay: relays = [], peers, expires }: InviteFlags) => {
       checkAddresses(join, relays);
       if (file !== undefined && peers !== undefined) {
-        throw invalid('--peers', 'the manifest determines the number of peers', 'remove this option');
+        throw configError('--peers', 'the manifest determines the number of peers', 'remove this option');
       }
       const key = await keyToShare(keyFile);
       const manifest = file === undefined ? null : await readManifest(file);
@@ -58,7 +58,7 @@ async function keyToShare(file: string | undefined): Promise<Uint8Array> {
   const hint =
     'create one with murmur key swarm.key, and pass it as --key here and to every peer and relay; ' +
     `for machines of your own, pass --key ${userKeyFile()}`;
-  throw invalid('--key', problem, hint);
+  throw configError('--key', problem, hint);
 }
 
 /** The shell has created the file of `> invitation.txt` with the default mode. */
@@ -71,18 +71,14 @@ function restrictOutputFile(): void {
 function checkAddresses(join: readonly string[], relays: readonly string[]): void {
   if (join.length + relays.length === 0) {
     const hint = 'pass --join with the address of a reachable peer, or --relay with that of a relay';
-    throw invalid('--join', 'an invitation needs an address', hint);
+    throw configError('--join', 'an invitation needs an address', hint);
   }
   const limits = [['--join', join, MAX_INVITED_ADDRESSES] as const, ['--relay', relays, MAX_NAMED_RELAYS] as const];
   for (const [flag, addresses, most] of limits) {
-    if (addresses.length > most) throw invalid(flag, `got ${addresses.length} addresses`, `name at most ${most}`);
+    if (addresses.length > most) throw configError(flag, `got ${addresses.length} addresses`, `name at most ${most}`);
     const wildcard = addresses.find((address) => /^\/ip(4\/0\.0\.0\.0|6\/::)\//.test(address));
     if (wildcard !== undefined) {
-      throw invalid(flag, `others cannot dial ${wildcard}`, "use the host's public name or address");
+      throw configError(flag, `others cannot dial ${wildcard}`, "use the host's public name or address");
     }
   }
-}
-
-function invalid(field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }

@@ -8,7 +8,7 @@ import { identityKey } from '../protocols/transports/libp2p/identity-key.ts';
 import { allowedPeers } from '../runner/keys/allowed-peers.ts';
 import { INVITATION_VARIABLE, readInvitation } from '../runner/keys/invitation.ts';
 import { readKeyFile } from '../runner/keys/key-file.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { configError, type MurmurError } from '../src/support/errors.ts';
 import { rejectOnAbort } from '../src/support/linked-abort.ts';
 import { nodeDisk } from '../src/system/disk.ts';
 import { fetchRun } from '../trainer/run/fetch-run.ts';
@@ -79,5 +79,5 @@ async function identityIn(folder: string | undefined): Promise<{ privateKey?: Re
 }
 
 function invalid(problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'invitation', problem, hint });
+  return configError('invitation', problem, hint);
 }

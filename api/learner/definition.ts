@@ -20,7 +20,7 @@ import {
 } from '../../src/config/swarm-config.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
 import { concatenate, type TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 
 /** A run of a custom learner. Every peer must be given the same definition. */
 export interface SwarmDefinition {
@@ -128,12 +128,7 @@ function layoutOfTensors(
     const problem = Object.hasOwn(tensors, name)
       ? `${JSON.stringify(shape)} does not fit the ${tensors[name]!.length} entries of ${name}`
       : `there is no tensor named ${name}`;
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'shapes',
-      problem,
-      hint: 'give a tensor a list of sides whose product is its length',
-    });
+    throw configError('shapes', problem, 'give a tensor a list of sides whose product is its length');
   }
   return concatenate(
     Object.entries(tensors).map(([name, { length }]) => ({ name, shape: shapes.get(name) ?? [length] })),
@@ -156,5 +151,5 @@ function initialSum(tensors: SwarmDefinition['tensors'], layout: SwarmConfig['la
 }
 
 function invalidTensors(problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'tensors', problem, hint });
+  return configError('tensors', problem, hint);
 }

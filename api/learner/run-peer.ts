@@ -9,7 +9,7 @@ import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
 import { unlessKeysDiffer } from '../../runner/keys/key-watch.ts';
 import { readRunKey } from '../../runner/keys/run-key.ts';
 import { Identity } from '../../src/sum/identity.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { Warn } from '../../src/support/warnings.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { yieldWhenDue } from '../../src/system/yield-when-due.ts';
@@ -66,10 +66,10 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
 function checkOptions({ shard = 0, key }: RunPeerOptions, peers: number): void {
   if (!Number.isInteger(shard) || shard < 0 || shard >= peers) {
     const hint = `use an integer from 0 to ${peers - 1}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'shard', problem: `${shard} is out of range`, hint });
+    throw configError('shard', `${shard} is out of range`, hint);
   }
   if (key !== undefined && key.length !== KEY_BYTES) {
     const hint = `use ${KEY_BYTES} random bytes, the same on every peer`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'key', problem: `is ${key.length} bytes long`, hint });
+    throw configError('key', `is ${key.length} bytes long`, hint);
   }
 }

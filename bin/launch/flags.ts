@@ -7,7 +7,7 @@ import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
 import { MAX_COPY_BYTES } from '../../runner/ssh/uploads.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { collectAddresses, parsePeers, parsePort, parseRestarts } from '../flags.ts';
@@ -140,34 +140,24 @@ export function repeatableArguments(args: readonly string[]): string[] {
 export function refuseLineBreaks(values: Readonly<Record<string, string | undefined>>): void {
   const field = Object.keys(values).find((name) => values[name]?.includes('\n'));
   if (field === undefined) return;
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field,
-    problem: 'contains a line break',
-    hint: 'write it on one line',
-  });
+  throw configError(field, 'contains a line break', 'write it on one line');
 }
 
 function parseTimeout(text: string): number {
   if (/^\d{1,6}$/.test(text) && Number(text) >= MIN_TIMEOUT_SECONDS) return Number(text);
   const problem = `expected an integer of at least ${MIN_TIMEOUT_SECONDS}, got ${JSON.stringify(text)}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--timeout', problem, hint: 'for example, use --timeout 60' });
+  throw configError('--timeout', problem, 'for example, use --timeout 60');
 }
 
 async function textOf(file: string): Promise<string> {
   const text = decodeText(await readWhole(file, MAX_HOSTS_BYTES, '--hosts'));
   if (text !== null) return text;
   const problem = `${file} is not UTF-8 or UTF-16 text`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--hosts', problem, hint: 'list one host per line' });
+  throw configError('--hosts', problem, 'list one host per line');
 }
 
 export async function readWhole(file: string, maxBytes: number, field: string): Promise<Uint8Array> {
   const content = await nodeDisk.read(file, maxBytes);
   if (content !== null) return content;
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field,
-    problem: `${file} does not exist`,
-    hint: 'check the path',
-  });
+  throw configError(field, `${file} does not exist`, 'check the path');
 }

@@ -1,7 +1,7 @@
 import { constants, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { applyScriptOverrides, hasCommand, type ScriptScenarioDefinition } from '../../loop/script/script-scenario.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { builtInNames, loadScenario } from '../../trainer/resolver/load.ts';
 
 /** Returns a script's scenario, or null if the arguments are meant for the built-in trainer. Throws CONFIG_INVALID. */
@@ -30,10 +30,5 @@ export function refuseOptions(
   if (name === undefined) return;
   const isNegated = command.getOptionValue(name) === false;
   const field = command.options.find((option) => option.attributeName() === name && option.negate === isNegated)!.long!;
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field,
-    problem: `applies only to ${purpose}`,
-    hint: 'remove this option',
-  });
+  throw configError(field, `applies only to ${purpose}`, 'remove this option');
 }

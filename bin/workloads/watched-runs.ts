@@ -8,7 +8,7 @@ import { readLogs } from '../../runner/results/logs/merge-logs.ts';
 import { jsonIn } from '../../runner/results/logs/read-log.ts';
 import { EVENTS_PATH } from '../../runner/results/sinks/http-endpoint.ts';
 import { FollowedRun } from '../../runner/results/watch/followed-run.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { trainerWorkload } from '../../trainer/results/trainer-workload.ts';
@@ -35,7 +35,7 @@ export async function newestRun(folder: string): Promise<string> {
   const newest = begun.flat().sort((one, other) => other.atMs - one.atMs)[0];
   if (newest !== undefined) return newest.path;
   const hint = "give a run's folder, or the HOST:PORT of a peer started with --metrics PORT";
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'run', problem: `there is no run in ${folder}`, hint });
+  throw configError('run', `there is no run in ${folder}`, hint);
 }
 
 /**
@@ -94,7 +94,7 @@ export async function* peerEventStream(address: string, signal: AbortSignal): As
     const { cause, message } = error as Error & { cause?: Error };
     const problem = `cannot read events from ${address} (${cause?.message ?? message})`;
     const hint = 'start the peer with --metrics PORT; from another machine, forward that port with ssh -L';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'address', problem, hint });
+    throw configError('address', problem, hint);
   }
   try {
     for await (const chunk of answer.body!) yield Buffer.from(chunk);

@@ -1,5 +1,5 @@
 import { basename, extname } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { LogLevel } from '../process/loop-log.ts';
 import { type Responses, SIDECAR_PROTOCOL_VERSION } from '../process/messages.ts';
 import { type ChunkSlots, TransferBuffer } from '../process/transfer-buffer.ts';
@@ -124,12 +124,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
     (typeof untrusted.loss !== 'function' || untrusted.batches?.[Symbol.iterator] === undefined)
   ) {
     const hint = 'pass { batches, loss }, so that this peer can test the updates of the others';
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'untrusted',
-      problem: 'needs data and a loss function',
-      hint,
-    });
+    throw configError('untrusted', 'needs data and a loss function', hint);
   }
   const loopModel = new LoopModel(() => {
     const all = listTensors({ model, tensors });

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { bytesOf } from '../../peer/accumulator/region.ts';
 import { PROBE_VALUES } from '../../protocols/tensors/messages.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 import { type ModelTensor, shapeText } from '../sidecar/model-layout.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 
@@ -96,5 +96,5 @@ async function checksumOf({ read }: LoopTensor): Promise<string> {
 
 function changedModel(problem: string): MurmurError {
   const hint = 'finish and join again after changing which tensors are trained';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+  return configError('model', problem, hint);
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { ModelTensor } from '../sidecar/model-layout.ts';
 import type { OptimizerLike } from './optimizer-state.ts';
 import {
@@ -45,12 +45,7 @@ export function listTensors({ model, tensors }: WeightSource): LoopTensor[] {
   if (model !== undefined && tensors === undefined) return tensorsOfModel(model);
   if (tensors !== undefined && model === undefined) return tensorsOfRecord(tensors);
   const hint = 'pass either a tf.LayersModel as model, or named weights as tensors';
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'model',
-    problem: 'exactly one source of weights is needed',
-    hint,
-  });
+  throw configError('model', 'exactly one source of weights is needed', hint);
 }
 
 /** Wraps named arrays and variables. Throws CONFIG_INVALID for anything else. */
@@ -99,12 +94,7 @@ function tensorsOfModel({ layers }: LayersModelLike): LoopTensor[] {
 function variableTensor(name: string, variable: VariableLike, role: ModelTensor['role']): LoopTensor {
   if (typeof variable?.assign !== 'function' || variable.dtype !== 'float32') {
     const hint = 'pass a Float32Array or a float32 tf.Variable';
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: `tensors.${name}`,
-      problem: 'has an unsupported type',
-      hint,
-    });
+    throw configError(`tensors.${name}`, 'has an unsupported type', hint);
   }
   const { shape } = variable;
   return {

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 import type { SidecarLink } from './sidecar-client.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
@@ -41,7 +41,7 @@ export class ClientProbe {
     const first = this.#iterator.next();
     if (!first.done) return first.value;
     const hint = 'pass an array, or another iterable that can be read more than once';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'untrusted.batches', problem: 'has no more batches', hint });
+    throw configError('untrusted.batches', 'has no more batches', hint);
   }
 }
 

@@ -3,7 +3,7 @@ import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
 import { asBytes, type FloatType, isFloatType, toFloats } from '../../src/formats/mur/named/floats.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
 import type { StoredBlock } from '../../src/formats/mur/named/named-file.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { openNamedModelFile, writeNamedModelFile } from '../../src/system/named-model-file.ts';
 import { shapeText } from '../sidecar/model-layout.ts';
 import { type LoopTensor, listTensors, sizeOf, type WeightSource } from './loop-tensors.ts';
@@ -62,7 +62,7 @@ export async function loadWeights(source: WeightSource, path: string): Promise<v
     if (ours === theirs && isFloatType(stored.get(name)!.dtype)) continue;
     const problem = `${name} is ${ours} here, but ${theirs} ${stored.get(name)?.dtype ?? ''}`.trimEnd();
     const hint = 'build the model as it was when it was saved';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem: `${problem} in ${path}`, hint });
+    throw configError('model', `${problem} in ${path}`, hint);
   }
   // Only the end of a file shows that all of it is sound, and a large model would not fit in memory twice.
   for await (const _block of file.blocks());

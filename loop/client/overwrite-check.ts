@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 import { sampleOf } from './weight-sample.ts';
 
@@ -36,11 +36,10 @@ export class OverwriteCheck {
     const moved = fromBefore(after).filter((change) => change !== 0);
     this.#furthest = Math.max(this.#furthest, Math.hypot(...fromBefore(await sampleOf(weights))));
     if (moved.length < MIN_MOVED || !(Math.hypot(...moved) > FACTOR * this.#furthest)) return;
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'optimizer',
-      problem: 'a step restored the weights from before the last sync, which would undo the training of other peers',
-      hint: 'if the optimizer keeps its own copy of the weights, pass that copy as tensors',
-    });
+    throw configError(
+      'optimizer',
+      'a step restored the weights from before the last sync, which would undo the training of other peers',
+      'if the optimizer keeps its own copy of the weights, pass that copy as tensors',
+    );
   }
 }

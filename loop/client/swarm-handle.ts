@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
 import type { LoopSummary, Responses } from '../process/messages.ts';
 import type { SwarmProgress } from '../sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../sidecar/syncing/loop-sync.ts';
@@ -142,7 +142,11 @@ export class Swarm {
     if ('length' in data && (data.length === 0 || 0 in data)) return splitArray(data, this.#share, seed);
     if (Symbol.iterator in data) return splitStream(data, this.#share);
     if (Symbol.asyncIterator in data) return splitAsyncStream(data, this.#share);
-    throw invalid('data', 'is neither an array nor an iterable', 'select the samples with swarm.shard and swarm.peers');
+    throw configError(
+      'data',
+      'is neither an array nor an iterable',
+      'select the samples with swarm.shard and swarm.peers',
+    );
   }
 
   /**
@@ -201,8 +205,9 @@ export class Swarm {
   async evaluate(score: ScoreFunction, options: EvaluateOptions = {}): Promise<PooledScores> {
     const { weight = 1, timeout = 0 } = options;
     if (!(weight >= 0 && weight <= Number.MAX_SAFE_INTEGER))
-      throw invalid('weight', `is ${weight}`, 'pass the number of samples');
-    if (!(timeout >= 0)) throw invalid('timeout', `must not be negative, got ${timeout}`, 'pass a number of seconds');
+      throw configError('weight', `is ${weight}`, 'pass the number of samples');
+    if (!(timeout >= 0))
+      throw configError('timeout', `must not be negative, got ${timeout}`, 'pass a number of seconds');
     const parts = this.#open();
     const { failure, progress, ...pooled } = await this.#syncing(() => {
       parts.model.refresh();
@@ -230,7 +235,7 @@ export class Swarm {
    */
   finish({ timeout }: FinishOptions = {}): Promise<LoopSummary> {
     if (timeout !== undefined && !(timeout >= 0)) {
-      return Promise.reject(invalid('timeout', `must not be negative, got ${timeout}`, 'pass a number of seconds'));
+      return Promise.reject(configError('timeout', `must not be negative, got ${timeout}`, 'pass a number of seconds'));
     }
     this.#finished ??= this.#syncing(async () => {
       const { client, transfer, model } = this.#open();
@@ -366,7 +371,7 @@ export class Swarm {
 
   #open(): SwarmParts {
     if (this.#closed === null) return this.#parts;
-    throw invalid(
+    throw configError(
       'swarm',
       `this peer has left the swarm because ${this.#departure}`,
       'call joinSwarm again to continue training',
@@ -386,7 +391,7 @@ export class Swarm {
   /** Runs a transfer of the weights. Two at once would share the transfer buffer, and mix up their chunks. */
   #syncing<T>(action: () => Promise<T>): Promise<T> {
     return this.#leavingOnError(async () => {
-      if (this.#isSyncing) throw invalid('swarm', 'the previous sync has not ended', 'await each call of step()');
+      if (this.#isSyncing) throw configError('swarm', 'the previous sync has not ended', 'await each call of step()');
       this.#isSyncing = true;
       const result = await action();
       this.#isSyncing = false;
@@ -402,8 +407,4 @@ export class Swarm {
       throw error;
     }
   }
-}
-
-function invalid(field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }

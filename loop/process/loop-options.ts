@@ -10,7 +10,7 @@ import { jobAddresses, stateOfRank } from '../../runner/local/job-placement.ts';
 import { FIRST_PORT, launchedRanks } from '../../runner/local/launcher-environment.ts';
 import { type CompressionPlan, compressionOptionsSchema, planCompression } from '../../src/compression/named/plan.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/config/swarm-config.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { knownGreaterIsBetter } from '../../src/support/score-names.ts';
 import type { ModelLayout } from '../sidecar/model-layout.ts';
 import { type Environment, expandHome, unknownVariables, variableIn } from './environment.ts';
@@ -102,7 +102,7 @@ export function resolveLoopOptions(
   const peers = options.peers ?? (isFirst ? 1 : undefined);
   if (peers !== undefined && shard !== undefined && shard >= peers) {
     const problem = `the run has shards 0 to ${peers - 1}, got ${shard}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'shard', problem, hint: 'choose one in that range' });
+    throw configError('shard', problem, 'choose one in that range');
   }
   const listen = options.listen ?? [defaultListen(peers, isFirst)];
   return {
@@ -127,7 +127,7 @@ function refuseSecret(option: string, field: string, text: string): void {
   const isKey = !['name', 'key', 'state'].includes(option) && parseSharedKey(text) !== null;
   if (option === 'invite' || (!isKey && redactInvitations(text) === text)) return;
   const hint = 'pass an invitation as invite, and a key in MURMUR_KEY or in a file';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: 'contains a key or an invitation', hint });
+  throw configError(field, 'contains a key or an invitation', hint);
 }
 
 /** Returns null if the loop does not compress its replica. Throws CONFIG_INVALID. */
@@ -135,7 +135,7 @@ export function compressionOf({ trainable }: ModelLayout, options: LoopOptions):
   const plan = planCompression(trainable, options);
   if (plan === null || options.maxSteps !== undefined) return plan;
   const problem = 'is needed, because the replica is pruned and quantized gradually over the run';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'maxSteps', problem, hint: 'pass it on all peers' });
+  throw configError('maxSteps', problem, 'pass it on all peers');
 }
 
 /** Throws CONFIG_INVALID. */
@@ -143,13 +143,13 @@ export function criterionOf({ keepBest: name, greaterIsBetter, sparsity, bits }:
   if (name === undefined) return null;
   if (sparsity !== undefined || bits !== undefined) {
     const problem = 'an earlier dense model cannot replace a compressed replica';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'keepBest', problem, hint: 'omit it on this peer' });
+    throw configError('keepBest', problem, 'omit it on this peer');
   }
   const isGreaterBetter = greaterIsBetter ?? knownGreaterIsBetter(name);
   if (isGreaterBetter !== null) return { name, isGreaterBetter };
   const problem = `is needed, because ${JSON.stringify(name)} is not the name of a standard metric`;
   const hint = 'say whether a higher score is better';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'greaterIsBetter', problem, hint });
+  throw configError('greaterIsBetter', problem, hint);
 }
 
 function withInvitation(options: LoopOptions, invitation: Invitation | null): LoopOptions {
@@ -179,7 +179,7 @@ export function optionsIn(env: Environment): LoopOptions {
     const { error } = loopOptionsSchema.safeParse({ [option]: parse(text) });
     if (error !== undefined) {
       const problem = `${text} is not a valid value (${error.issues[0]!.message})`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'correct or unset the variable' });
+      throw configError(field, problem, 'correct or unset the variable');
     }
     options[option] = parse(text);
   }

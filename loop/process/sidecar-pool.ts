@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { extname } from 'node:path';
 import type { JobPool } from '../../src/kernels/job-pool.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { startThreadPool } from '../../src/system/thread-pool.ts';
 import { type Environment, variableIn } from './environment.ts';
 
@@ -29,5 +29,5 @@ export function startSidecarPool(parameters: number, env: Environment): Promise<
   if (Number.isInteger(threads) && threads >= 0 && threads <= MAX_FORCED_THREADS)
     return startThreadPool(WORKER, threads);
   const problem = `must be a whole number from 0 to ${MAX_FORCED_THREADS}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: 'unset it to follow the number of cores' });
+  throw configError(field, problem, 'unset it to follow the number of cores');
 }

@@ -2,7 +2,7 @@ import { type EvaluationPoint, RunMetrics } from '../../runner/events/run-metric
 import type { MergedLogs } from '../../runner/results/logs/merge-logs.ts';
 import { loggedNames, peersLogging } from '../../runner/results/summary/logged-values.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { isLowerBetter, knownGreaterIsBetter, POOLED_PREFIX } from '../../src/support/score-names.ts';
 
 /** Parses `NAME=VALUE`, `NAME<=VALUE` or `NAME>=VALUE`. Throws CONFIG_INVALID. */
@@ -12,7 +12,7 @@ export function parseLoggedTarget(text: string): LoggedTarget {
   if (metric === undefined || !Number.isFinite(value)) {
     const problem = `expected NAME=VALUE, NAME<=VALUE or NAME>=VALUE, got ${JSON.stringify(text)}`;
     const hint = 'for example, use --target accuracy=0.98';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--target', problem, hint });
+    throw configError('--target', problem, hint);
   }
   const isLower = operator === '=' ? isLowerBetter(metric) : operator === '<=';
   return { metric, value, better: isLower ? 'lower' : 'higher' };
@@ -37,7 +37,7 @@ export function requireLogged({ metric }: LoggedTarget, metrics: RunMetrics): vo
   if (names.includes(metric) || names.includes(POOLED_PREFIX + metric)) return;
   const problem = `no peer logged ${JSON.stringify(metric)}`;
   const hint = names.length === 0 ? 'pass it to swarm.log in the training loop' : `use one of ${names.join(', ')}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: '--target', problem, hint });
+  throw configError('--target', problem, hint);
 }
 
 export function meets(score: number, { value, better }: LoggedTarget): boolean {

@@ -8,7 +8,7 @@ import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { assign, parseAssignment } from '../../src/config/overrides.ts';
 import { scriptSimulationSchema } from '../../src/config/simulation.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/config/swarm-config.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { knownGreaterIsBetter } from '../../src/support/score-names.ts';
 
 const word = z.string().regex(/^[^\0]*$/);
@@ -105,7 +105,7 @@ function directionOf(metric: string): LoggedTarget['better'] {
   const isGreaterBetter = knownGreaterIsBetter(metric);
   if (isGreaterBetter !== null) return isGreaterBetter ? 'higher' : 'lower';
   const problem = `is needed, because ${JSON.stringify(metric)} is not the name of a standard metric`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'target.better', problem, hint: 'set it to lower or higher' });
+  throw configError('target.better', problem, 'set it to lower or higher');
 }
 
 /** Applies assignments such as `simulation.step.ms=100` to a scenario with a command. */

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { formatBytes, formatQuantity } from '../../src/support/format.ts';
 import { hostMemory } from '../../src/system/host-memory.ts';
 import type { RequestOf } from '../process/messages.ts';
@@ -21,7 +21,7 @@ export function requireMemoryFor(copies: number, { pid, opening }: ClientConnect
   if (copies <= fitting) return;
   const problem = `${formatQuantity(copies, 'simulated peer')} would need about ${formatBytes(copies * each)} of memory, but this machine has ${formatBytes(hostMemory())}`;
   const hint = fitting < 2 ? 'simulate a smaller model, or use murmur estimate' : `simulate at most ${fitting} peers`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'peers', problem, hint });
+  throw configError('peers', problem, hint);
 }
 
 export function parametersIn({ tensors }: RequestOf<'open'>): number {

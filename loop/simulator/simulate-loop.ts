@@ -5,7 +5,7 @@ import { resolveSimulation, type SimulateOptions } from '../../runner/simulator/
 import { check } from '../../src/config/check.ts';
 import { machinesOf, simulationSchema } from '../../src/config/simulation.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { BYTES_PER_MBIT } from '../../src/support/units.ts';
 import { type JoinOptions, joinThrough, type SidecarHost } from '../client/join-swarm.ts';
 import type { Swarm } from '../client/swarm-handle.ts';
@@ -46,11 +46,11 @@ export async function simulateLoop<T>(
 ): Promise<T[]> {
   if (!Number.isInteger(peers) || peers < 1 || peers > MAX_PEERS) {
     const hint = `use an integer from 1 to ${MAX_PEERS}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'peers', problem: `${peers} is out of range`, hint });
+    throw configError('peers', `${peers} is out of range`, hint);
   }
   for (const [field, values] of Object.entries({ speeds, relayMbits: [relayMbits ?? 1] })) {
     if (values.every((value) => value > 0 && Number.isFinite(value))) continue;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem: 'is out of range', hint: 'use positive numbers' });
+    throw configError(field, 'is out of range', 'use positive numbers');
   }
   const { stepMs, link, observers } = resolveSimulation(options);
   const checked = check(

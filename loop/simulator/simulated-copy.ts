@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { JOIN_HINT } from '../../runner/local/never-joined.ts';
 import { readLogs } from '../../runner/results/logs/merge-logs.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { failureLine } from '../process/output-lines.ts';
@@ -108,7 +108,7 @@ export class SimulatedCopy {
     if (this.#latest?.isOpen) {
       const problem = 'a simulated script can be in only one swarm at a time';
       const hint = 'pass all of its models to one join';
-      return connection.end(failureLine(new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint })));
+      return connection.end(failureLine(configError('command', problem, hint)));
     }
     this.#latest = connection;
     this.#connections.push(connection);

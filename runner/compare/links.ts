@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 
 /** The speed of every peer's link, in both directions. */
 export interface ComparedLink {
@@ -19,6 +19,6 @@ export function parseLinks(text: string): ComparedLink[] {
     if (mbits > 0) return { name, mbits };
     const problem = `expected rates such as 10mbit, got ${JSON.stringify(part)}`;
     const hint = 'use a list such as --links 10mbit,100mbit, with the units kbit, mbit or gbit';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--links', problem, hint });
+    throw configError('--links', problem, hint);
   });
 }

@@ -1,5 +1,5 @@
 import type { Simulation } from '../../src/config/simulation.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 
 /** The time that every simulated machine takes for one gradient step. */
 export interface StepTime {
@@ -19,7 +19,7 @@ export function parseSteps(text: string): StepTime[] {
     if (ms > 0) return { name, ms };
     const problem = `expected times such as 50ms, got ${JSON.stringify(part)}`;
     const hint = 'use a list such as --steps 5ms,50ms, with the units ms or s';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--steps', problem, hint });
+    throw configError('--steps', problem, hint);
   });
 }
 

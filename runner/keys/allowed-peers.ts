@@ -1,7 +1,7 @@
 import { peerIdFromString } from '@libp2p/peer-id';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 
 /** A peer ID takes 53 bytes, and there are at most 4,096 peers. */
@@ -31,5 +31,5 @@ export async function allowedPeers(file: string): Promise<ReadonlySet<PeerName>>
 
 function unusable(problem: string): MurmurError {
   const hint = 'list one peer ID (12D3KooW...) per line, as each peer prints it at startup';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: '--allow', problem, hint });
+  return configError('--allow', problem, hint);
 }

@@ -5,7 +5,7 @@ import { KEY_BYTES } from '../../protocols/transports/libp2p/shared-key.ts';
 import { decodeTuple, hexField, listField } from '../../protocols/tuples.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
@@ -80,7 +80,7 @@ export async function readInvitation(
   const bytes = await nodeDisk.read(given, MAX_BYTES).catch(() => null);
   const text = bytes === null ? given : (decodeText(bytes) ?? '');
   const fail = (problem: string, hint = 'copy the whole last line that murmur invite printed') =>
-    new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+    configError(field, problem, hint);
   const [found] = [...text.matchAll(/murmur(\d+)-([\w\s>-]*)/g)].slice(-1);
   if (found === undefined) {
     throw fail(bytes === null ? 'is neither an invitation nor a readable file' : 'the file contains no invitation');

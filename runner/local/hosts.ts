@@ -2,7 +2,7 @@ import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from 'node:chi
 import { readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 
 /**
  * The addresses of each host, by its name of up to 12 lowercase letters and digits. Public addresses are allowed,
@@ -30,7 +30,7 @@ export class Hosts {
     const lack = whyHostsUnavailable();
     if (lack !== null) {
       const problem = `virtual hosts need network namespaces, which are unavailable (${lack})`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field: '--mode', problem, hint: 'use --mode real' });
+      throw configError('--mode', problem, 'use --mode real');
     }
     const args = ['--net', '--mount', 'sh', '-c', scriptOf(addresses), 'sh', readlinkSync('/proc/self/ns/net')];
     // Detached, so that Ctrl-C does not kill it before it has cleaned up.

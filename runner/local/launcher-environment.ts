@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 
 /** The default port of a host's first peer. Its other peers use the following ports. */
 export const FIRST_PORT = 4001;
@@ -159,17 +159,12 @@ export function launchedPlace(env: Environment): LaunchedPlace {
   if (launcher === null) {
     const problem = 'no address was given and no launcher was detected';
     const hint = 'pass --listen 0.0.0.0:4001, or start the peers with srun, torchrun, mpirun or murmur launch';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--listen', problem, hint });
+    throw configError('--listen', problem, hint);
   }
   const firstHost = env['MASTER_ADDR'] || hostOfRankZero(launcher, env);
   if (!firstHost) {
     const problem = `the variable is not set, and ${launcher.rank} alone does not identify the first peer's host`;
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'MASTER_ADDR',
-      problem,
-      hint: 'set it to the host of rank 0 for all peers',
-    });
+    throw configError('MASTER_ADDR', problem, 'set it to the host of rank 0 for all peers');
   }
   return { ...launchedRanks(env)!, firstHost };
 }

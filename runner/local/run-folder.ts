@@ -1,6 +1,6 @@
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 import { LineFile } from './line-file.ts';
 
 /** Disk space reserved for the summary and report until the log is closed, in case the log fills the disk. */
@@ -110,7 +110,7 @@ export class RunFolder {
 
   #unwritten(problem: string): MurmurError {
     const hint = `free up disk space in ${this.path}, or choose another folder`;
-    return new MurmurError({ code: 'CONFIG_INVALID', field: '--out', problem, hint });
+    return configError('--out', problem, hint);
   }
 }
 
@@ -138,7 +138,7 @@ export function createFreshFolder(parent: string, name: string): Promise<string>
 export function unwritableFolder(parent: string, { code }: NodeJS.ErrnoException): MurmurError {
   const problem = `cannot create a folder in ${parent} (${code})`;
   const hint = 'choose a writable folder with free disk space';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: '--out', problem, hint });
+  return configError('--out', problem, hint);
 }
 
 async function freshFolder(parent: string, name: string): Promise<string> {

@@ -1,7 +1,7 @@
 import type { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import type { Simulation } from '../../src/config/simulation.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { virtualLinks } from './virtual-links.ts';
 import { peerName, type VirtualPeer } from './virtual-peer.ts';
 
@@ -79,7 +79,7 @@ function assertPossible(faults: Simulation['faults'], plannedPeers: number): voi
       const state = runs ? 'already running' : 'not running';
       const problem = `peer ${each.peer} cannot ${each.kind} at ${each.atMs} ms because it is ${state}`;
       const field = `simulation.faults.${index}`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: "check the fault's peer, kind and atMs" });
+      throw configError(field, problem, "check the fault's peer, kind and atMs");
     }
     if (runs) running.delete(each.peer);
     else running.add(each.peer);

@@ -1,6 +1,6 @@
 import type { PeerEvent } from '../../../peer/events/events.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import type { RunMetrics } from '../../events/run-metrics.ts';
 import { clockLeads, setClocks } from './clocks.ts';
 import type { FileSample } from './event-sample.ts';
@@ -67,7 +67,7 @@ export function noteExits(metrics: RunMetrics, runnerLines: readonly RunnerLine[
 export function unusableLog(file: string, problem: string): MurmurError {
   const hint =
     "pass the output of murmur peer --json with the same run's manifest, or the event logs of your own training loop without --run";
-  return new MurmurError({ code: 'CONFIG_INVALID', field: file, problem, hint });
+  return configError(file, problem, hint);
 }
 
 /**
