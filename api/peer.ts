@@ -80,12 +80,9 @@ export async function startPeer(manifestFile: string, options: PeerOptions = {})
   checkOptions('startPeer', options);
   const peers = await preparePeers(manifestFile, options);
   const events = guardCallback(options.onEvent, options.signal);
-  let onListening: (addresses: readonly string[]) => void;
-  const listening = new Promise<readonly string[]>((resolve) => {
-    onListening = resolve;
-  });
+  const listening = Promise.withResolvers<readonly string[]>();
   const emit = (event: PeerEvent) => {
-    if (event.type === 'listening') onListening(event.addresses);
+    if (event.type === 'listening') listening.resolve(event.addresses);
     events.call(event);
   };
   const finished = peers.run({ emit, signal: events.signal, progress: { write: () => {} } }).finally(() => {
@@ -93,7 +90,7 @@ export async function startPeer(manifestFile: string, options: PeerOptions = {})
     events.rethrow();
   });
   // The race also marks `finished` as handled, so a later failure cannot crash a caller that has not awaited it yet.
-  const addresses = await Promise.race([listening, finished.then(() => null)]);
+  const addresses = await Promise.race([listening.promise, finished.then(() => null)]);
   if (addresses === null) throw new AbortError(options.signal?.reason);
   return {
     addresses,

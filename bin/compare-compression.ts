@@ -64,24 +64,20 @@ async function compareMethods(
   const scenario = await scenarioOf(name, { set: [...changed, ...shorter, ...set] });
   for (const method of chosen ?? []) await requireSuited(scenario, method, process.cwd());
   const methods = chosen ?? (await suitedMethods(scenario, process.cwd()));
-  const signals = stopOnSignalsOrParentExit();
+  using stop = stopOnSignalsOrParentExit();
   const folder = join(out, `compression-${network}`);
   const progress = json ? process.stderr : process.stdout;
-  try {
-    const result = await compareCompression(
-      { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: signals.signal },
-      { network, scenario, methods, folder, working: process.cwd() },
-    );
-    if (result === null) {
-      process.stderr.write('murmur: interrupted\n');
-      return exitStatus.failed;
-    }
-    await saveOutput([[join(folder, 'compression.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
-    const { caption, rows, notes } = compressionTable(result);
-    progress.write(['', `${network}. ${caption}`, ...columns(rows, ['method']), ...notes, ''].join('\n'));
-    if (json) process.stdout.write(`${JSON.stringify(result)}\n`);
-    return exitStatus.reached;
-  } finally {
-    signals.release();
+  const result = await compareCompression(
+    { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: stop.signal },
+    { network, scenario, methods, folder, working: process.cwd() },
+  );
+  if (result === null) {
+    process.stderr.write('murmur: interrupted\n');
+    return exitStatus.failed;
   }
+  await saveOutput([[join(folder, 'compression.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
+  const { caption, rows, notes } = compressionTable(result);
+  progress.write(['', `${network}. ${caption}`, ...columns(rows, ['method']), ...notes, ''].join('\n'));
+  if (json) process.stdout.write(`${JSON.stringify(result)}\n`);
+  return exitStatus.reached;
 }

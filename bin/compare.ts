@@ -46,14 +46,10 @@ async function compareScenarios(
   options: TrainerCompareOptions,
   json: boolean,
 ): Promise<number> {
-  const signals = stopOnSignalsOrParentExit();
-  try {
-    const progress = json ? process.stderr : process.stdout;
-    const components = { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: signals.signal };
-    const workload = await trainerWorkload(components, named, options);
-    if (options.mode === 'simulated' && needsLargeHeap(workload.peers)) return await runInLargeHeap();
-    return await compareAndPrint(components, workload, json);
-  } finally {
-    signals.release();
-  }
+  using stop = stopOnSignalsOrParentExit();
+  const progress = json ? process.stderr : process.stdout;
+  const components = { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: stop.signal };
+  const workload = await trainerWorkload(components, named, options);
+  if (options.mode === 'simulated' && needsLargeHeap(workload.peers)) return await runInLargeHeap();
+  return await compareAndPrint(components, workload, json);
 }

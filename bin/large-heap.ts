@@ -28,14 +28,10 @@ export async function runInLargeHeap(): Promise<number> {
   const { module, execArgv } = ownPeerCommand();
   const flags = [`${HEAP_FLAG}=${Math.floor((HEAP_SHARE * hostMemory()) / 2 ** 20)}`, NURSERY_FLAG];
   const child = fork(module, process.argv.slice(2), { execArgv: [...execArgv, ...flags] });
-  const { signal, release } = stopOnSignals();
-  signal.addEventListener('abort', () => child.kill('SIGTERM'));
-  try {
-    const [status, killedBy] = await once(child, 'exit');
-    if (killedBy === null) return status;
-    process.stderr.write(`murmur: the simulation was killed by ${killedBy}; if it ran out of memory, reduce --peers\n`);
-    return exitStatus.failed;
-  } finally {
-    release();
-  }
+  using stop = stopOnSignals();
+  stop.signal.addEventListener('abort', () => child.kill('SIGTERM'));
+  const [status, killedBy] = await once(child, 'exit');
+  if (killedBy === null) return status;
+  process.stderr.write(`murmur: the simulation was killed by ${killedBy}; if it ran out of memory, reduce --peers\n`);
+  return exitStatus.failed;
 }

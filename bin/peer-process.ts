@@ -101,15 +101,13 @@ export async function runPeerProcess(
   prepare: (signal: AbortSignal) => Promise<PreparedPeers>,
 ): Promise<void> {
   // Install the handlers first, because the parent process may exit during the slow startup.
-  const { signal, release } = stopOnSignalsOrParentExit();
+  using stop = stopOnSignalsOrParentExit();
   try {
     // Exit explicitly, in case a socket or timer is still open.
-    process.exit(await train(await prepare(signal), flags, signal));
+    process.exit(await train(await prepare(stop.signal), flags, stop.signal));
   } catch (error) {
-    if (signal.aborted && error === signal.reason) process.exit(exitStatus.notReached);
+    if (stop.signal.aborted && error === stop.signal.reason) process.exit(exitStatus.notReached);
     throw error;
-  } finally {
-    release();
   }
 }
 

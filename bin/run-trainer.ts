@@ -12,15 +12,14 @@ export async function runAndPrint(
   json: boolean,
   run: (components: ScenarioComponents) => Promise<ScenarioOutcome>,
 ): Promise<{ folder: string; status: number }> {
-  const signals = stopOnSignalsOrParentExit();
+  using stop = stopOnSignalsOrParentExit();
   const threads = new TrainerThreadPool({ includesOwnThread: true });
   const progress = json ? process.stderr : process.stdout;
   try {
-    const outcome = await run({ clock: systemClock, peerCommand, progress, interrupt: signals.signal, threads });
+    const outcome = await run({ clock: systemClock, peerCommand, progress, interrupt: stop.signal, threads });
     return { folder: outcome.folder, status: conclude(outcome, json) };
   } finally {
     await threads.close();
-    signals.release();
   }
 }
 

@@ -7,12 +7,11 @@ const REPEAT_MS = 1_000;
 /** Batch systems send these ahead of a time limit. SIGTERM follows, and must not count as a second request. */
 const WARNINGS: readonly NodeJS.Signals[] = ['SIGUSR1', 'SIGUSR2'];
 
-export interface StopSignal {
+/** Disposing of it removes the signal handlers. */
+export interface StopSignal extends Disposable {
   readonly signal: AbortSignal;
   /** Handles the parent's exit: starts a graceful stop, or exits immediately if a stop was already requested. */
   readonly orphaned: () => void;
-  /** Removes the signal handlers. */
-  readonly release: () => void;
 }
 
 interface StopOptions {
@@ -52,35 +51,35 @@ export function stopOnSignals({
   for (const name of WARNINGS) process.on(name, begin);
   const hangUp = () => outlivesTerminal || begin();
   process.on('SIGHUP', hangUp);
-  const leaveOutput = onLostOutput(({ code }) => {
+  onLoss = ({ code }) => {
     if (outlivesTerminal) return;
     if (!signal.aborted)
       process.stderr.write(`murmur: cannot write to standard output (${code}); stopping gracefully\n`);
     begin();
-  });
+  };
   const release = () => {
     for (const name of requests) process.off(name, ask);
     for (const name of WARNINGS) process.off(name, begin);
     process.off('SIGHUP', hangUp);
-    leaveOutput();
+    onLoss = leave;
   };
-  return { signal, orphaned, release };
+  return { signal, orphaned, [Symbol.dispose]: release };
 }
 
 /** Like `stopOnSignals`, but also stops when the parent process that forked this one exits. */
-export function stopOnSignalsOrParentExit(): Pick<StopSignal, 'signal' | 'release'> {
+export function stopOnSignalsOrParentExit(): Omit<StopSignal, 'orphaned'> {
   // Undefined without an IPC parent. False if the parent has already exited, in which case no event will fire.
   const { connected } = process as { connected?: boolean };
   if (connected === undefined) return stopOnSignals();
   // Ctrl-C reaches the whole process group. Ignore it, because the parent decides when to stop its children.
   const ignore = () => {};
   process.on('SIGINT', ignore);
-  const { signal, orphaned, release } = stopOnSignals({ requests: ['SIGTERM'] });
+  const { signal, orphaned, [Symbol.dispose]: release } = stopOnSignals({ requests: ['SIGTERM'] });
   if (connected) process.once('disconnect', orphaned);
   else orphaned();
   return {
     signal,
-    release: () => {
+    [Symbol.dispose]() {
       process.off('SIGINT', ignore).off('disconnect', orphaned);
       release();
     },
@@ -90,6 +89,7 @@ export function stopOnSignalsOrParentExit(): Pick<StopSignal, 'signal' | 'releas
 type OnLoss = (error: NodeJS.ErrnoException) => void;
 
 const leave: OnLoss = () => process.exit(1);
+/** Fires for every failed write. `stopOnSignals` replaces it. */
 let onLoss = leave;
 
 /**
@@ -104,12 +104,4 @@ export function exitOnBrokenOutput(): void {
   process.on('exit', () => {
     for (const fd of terminals) if (!isatty(fd)) closeSync(fd);
   });
-}
-
-/** Replaces the handler for broken output until the returned function is called. It fires for every failed write. */
-function onLostOutput(instead: OnLoss): () => void {
-  onLoss = instead;
-  return () => {
-    onLoss = leave;
-  };
 }

@@ -32,44 +32,40 @@ export const tuneCommand = takesScenario(
 async function tuneScenario(named: string, flags: TuneFlags): Promise<number> {
   const scenario = await scenarioOf(named, { ...flags, mode: 'simulated' });
   if (needsLargeHeap(scenario.peers)) return runInLargeHeap();
-  const signals = stopOnSignalsOrParentExit();
+  using stop = stopOnSignalsOrParentExit();
   const { tuneExchange } = await import('../trainer/compare/tune-exchange.ts');
   const { isFaster } = await import('../trainer/compare/exchange-trials.ts');
   const output = flags.json ? process.stderr : process.stdout;
   const folder = join(flags.out, `tune-${scenario.name}`);
-  try {
-    const found = await tuneExchange(
-      { clock: systemClock, peerCommand: ownPeerCommand(), progress: output, interrupt: signals.signal },
-      { scenario, trials: flags.trials, folder, working: process.cwd() },
-    );
-    if (found === null) {
-      process.stderr.write('murmur: interrupted; run the same command again to resume\n');
-      return exitStatus.failed;
-    }
-    const { given, best, adaptive, target } = found;
-    const result = {
-      scenario: scenario.name,
-      trials: flags.trials,
-      given: trialJson(given),
-      best: trialJson(best),
-      ...(adaptive && { adaptive: runJson(adaptive) }),
-    };
-    await saveOutput([[join(folder, 'tune.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
-    const goal = `${target.metric} ${formatScore(target.value, target.metric)}`;
-    const times = (run: ComparedRun) => `${formatSeconds(run.seconds)} and ${formatBytes(run.bytes)}`;
-    const settings = Object.entries(best.setting).map(([name, value]) => `--set exchange.${name}=${value}`);
-    if (scenario.exchange.strategy !== 'partial') settings.unshift('--set exchange.strategy=partial');
-    const own = adaptive ?? given.run;
-    const keepsAdaptive = adaptive !== null && !isFaster(best.run, adaptive, target.metric);
-    const advice = keepsAdaptive
-      ? `${times(own)} with adaptive, ${times(best.run)} with the best fixed settings\nkeep the scenario as it is`
-      : `${times(best.run)} with the settings below, ${times(own)} with the scenario's own\n${settings.join(' ')}`;
-    output.write(`\n${goal}  ${advice}\n`);
-    if (flags.json) process.stdout.write(`${JSON.stringify(result)}\n`);
-    return (keepsAdaptive ? own : best.run).seconds === null ? exitStatus.notReached : exitStatus.reached;
-  } finally {
-    signals.release();
+  const found = await tuneExchange(
+    { clock: systemClock, peerCommand: ownPeerCommand(), progress: output, interrupt: stop.signal },
+    { scenario, trials: flags.trials, folder, working: process.cwd() },
+  );
+  if (found === null) {
+    process.stderr.write('murmur: interrupted; run the same command again to resume\n');
+    return exitStatus.failed;
   }
+  const { given, best, adaptive, target } = found;
+  const result = {
+    scenario: scenario.name,
+    trials: flags.trials,
+    given: trialJson(given),
+    best: trialJson(best),
+    ...(adaptive && { adaptive: runJson(adaptive) }),
+  };
+  await saveOutput([[join(folder, 'tune.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
+  const goal = `${target.metric} ${formatScore(target.value, target.metric)}`;
+  const times = (run: ComparedRun) => `${formatSeconds(run.seconds)} and ${formatBytes(run.bytes)}`;
+  const settings = Object.entries(best.setting).map(([name, value]) => `--set exchange.${name}=${value}`);
+  if (scenario.exchange.strategy !== 'partial') settings.unshift('--set exchange.strategy=partial');
+  const own = adaptive ?? given.run;
+  const keepsAdaptive = adaptive !== null && !isFaster(best.run, adaptive, target.metric);
+  const advice = keepsAdaptive
+    ? `${times(own)} with adaptive, ${times(best.run)} with the best fixed settings\nkeep the scenario as it is`
+    : `${times(best.run)} with the settings below, ${times(own)} with the scenario's own\n${settings.join(' ')}`;
+  output.write(`\n${goal}  ${advice}\n`);
+  if (flags.json) process.stdout.write(`${JSON.stringify(result)}\n`);
+  return (keepsAdaptive ? own : best.run).seconds === null ? exitStatus.notReached : exitStatus.reached;
 }
 
 function trialJson({ setting, run }: ExchangeTrial) {

@@ -18,12 +18,8 @@ export const watchCommand = new Command('watch')
   )
   .option('--port <n>', 'local port of the dashboard; 0 picks a free port', parseWatchPort, DEFAULT_PORT)
   .action(async (what: string | undefined, { port }: { port: number }) => {
-    const { signal, release } = stopOnSignalsOrParentExit();
-    try {
-      await watch(what, port, signal);
-    } finally {
-      release();
-    }
+    using stop = stopOnSignalsOrParentExit();
+    await watch(what, port, stop.signal);
     process.exit(0);
   });
 

@@ -80,23 +80,19 @@ export async function launch(
     allowsDifferentCode: flags.allowDifferentCode ?? false,
     args: repeatableArguments(process.argv.slice(2)),
   });
-  const { signal, release } = stopOnSignals({ outlivesTerminal: true });
-  try {
-    if (resumed !== null) resumed.notify = printNotice;
-    const goesOn = resumed !== null && (await launcher.replaceLostHosts(resumed));
-    run = goesOn ? resumed : await launcher.prepare();
-    const folder = quote(run.folder);
-    if (run.failures.length === 0)
-      printNotice(`${goesOn ? 'following' : 'launching'} ${folder}; it outlives this terminal, and Ctrl-C stops it`);
-    const options = { starts: !goesOn, detaches: flags.detach ?? false };
-    if (!(await showing(run, json, (shown) => startAndFollow(launcher, shown, options, signal))))
-      return (await concludeLaunch(run, json)).status;
-    printNotice(`training has begun; follow it with murmur attach ${folder}, or use status, stop or fetch`);
-    process.stdout.write(`${json ? JSON.stringify({ folder: run.folder }) : run.folder}\n`);
-    return exitStatus.reached;
-  } finally {
-    release();
-  }
+  using stop = stopOnSignals({ outlivesTerminal: true });
+  if (resumed !== null) resumed.notify = printNotice;
+  const goesOn = resumed !== null && (await launcher.replaceLostHosts(resumed));
+  run = goesOn ? resumed : await launcher.prepare();
+  const folder = quote(run.folder);
+  if (run.failures.length === 0)
+    printNotice(`${goesOn ? 'following' : 'launching'} ${folder}; it outlives this terminal, and Ctrl-C stops it`);
+  const options = { starts: !goesOn, detaches: flags.detach ?? false };
+  if (!(await showing(run, json, (shown) => startAndFollow(launcher, shown, options, stop.signal))))
+    return (await concludeLaunch(run, json)).status;
+  printNotice(`training has begun; follow it with murmur attach ${folder}, or use status, stop or fetch`);
+  process.stdout.write(`${json ? JSON.stringify({ folder: run.folder }) : run.folder}\n`);
+  return exitStatus.reached;
 }
 
 /** Returns whether it has detached from a run that goes on. */

@@ -11,13 +11,9 @@ export async function withScriptComponents<T>(
   json: boolean,
   action: (components: ScriptComponents) => Promise<T>,
 ): Promise<T> {
-  const { signal, release } = stopOnSignals();
-  try {
-    const output = { stdout: json ? process.stderr : process.stdout, stderr: process.stderr };
-    return await action({ output, notify: printNotice, signal });
-  } finally {
-    release();
-  }
+  using stop = stopOnSignals();
+  const output = { stdout: json ? process.stderr : process.stdout, stderr: process.stderr };
+  return await action({ output, notify: printNotice, signal: stop.signal });
 }
 
 /**

@@ -66,29 +66,21 @@ export async function loadWeights(source: WeightSource, path: string): Promise<v
   }
   // Only the end of a file shows that all of it is sound, and a large model would not fit in memory twice.
   for await (const _block of file.blocks());
-  const blocks = file.blocks();
-  try {
-    for (const { name, dtype } of file.tensors) {
-      await own.get(name)!.write((values) => fill(values, blocks, dtype as FloatType));
-    }
-  } finally {
-    await blocks.return(undefined);
+  await using blocks = file.blocks();
+  for (const { name, dtype } of file.tensors) {
+    await own.get(name)!.write((values) => fill(values, blocks, dtype as FloatType));
   }
 }
 
 /** Reads all that `writeTensors` has written. Throws FILE_INVALID. */
 export async function readTensors(path: string): Promise<StoredTensor[]> {
   const file = await openNamedModelFile(path);
-  const blocks = file.blocks();
+  await using blocks = file.blocks();
   const tensors: StoredTensor[] = [];
-  try {
-    for (const { name, shape, dtype } of file.tensors) {
-      const values = new Float32Array(sizeOf({ shape }));
-      await fill(values, blocks, dtype as FloatType);
-      tensors.push({ name, shape, read: async () => values });
-    }
-  } finally {
-    await blocks.return(undefined);
+  for (const { name, shape, dtype } of file.tensors) {
+    const values = new Float32Array(sizeOf({ shape }));
+    await fill(values, blocks, dtype as FloatType);
+    tensors.push({ name, shape, read: async () => values });
   }
   return tensors;
 }

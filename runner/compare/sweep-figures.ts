@@ -27,8 +27,7 @@ export function sweepFigures({ axes, results }: Sweep): Figure[] {
     if (linesOf(results, others).length <= MAX_LINES || others.length === 0)
       return figureOf(title, axis, results, others);
     const swarms = results.filter(({ isBaseline }) => !isBaseline);
-    return [...new Set(swarms.map((result) => conditionsOf(result, others)))].map((conditions) => {
-      const alike = swarms.filter((result) => conditionsOf(result, others) === conditions);
+    return [...Map.groupBy(swarms, (result) => conditionsOf(result, others))].map(([conditions, alike]) => {
       const baselines = results.filter((each) => each.isBaseline && alike.some(({ stepMs }) => stepMs === each.stepMs));
       return figureOf(`${title}, with ${conditions}`, axis, [...baselines, ...alike], []);
     });
@@ -43,17 +42,14 @@ function conditionsOf(result: SweepResult, axes: readonly Axis[]): string {
 
 function linesOf(results: readonly SweepResult[], others: readonly Axis[]): Line[] {
   const labelOf = (result: SweepResult) => [result.series, conditionsOf(result, others)].filter(Boolean).join(', ');
-  const labels = [...new Set(results.map(labelOf))];
-  const colors = peerColors(labels.length);
-  return labels.map((label, index) => {
-    const own = results.filter((result) => labelOf(result) === label);
-    return {
-      label: printable(label),
-      color: colors[index]!,
-      dash: own[0]!.isBaseline ? 'dashed' : 'solid',
-      results: own,
-    };
-  });
+  const groups = Map.groupBy(results, labelOf);
+  const colors = peerColors(groups.size);
+  return [...groups].map(([label, own], index) => ({
+    label: printable(label),
+    color: colors[index]!,
+    dash: own[0]!.isBaseline ? 'dashed' : 'solid',
+    results: own,
+  }));
 }
 
 function figureOf(title: string, axis: Axis, results: readonly SweepResult[], others: readonly Axis[]): Figure {

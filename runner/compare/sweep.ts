@@ -35,8 +35,8 @@ export interface Sweep {
 
 /** Returns the sweep of each scenario that has one. */
 export function sweepsOf(sections: readonly Section[]): Sweep[] {
-  return [...new Set(sections.map(({ comparison }) => comparison.name))].flatMap((name) => {
-    const all = sections.filter(({ comparison }) => comparison.name === name).flatMap(resultsOf);
+  return [...Map.groupBy(sections, ({ comparison }) => comparison.name)].flatMap(([name, group]) => {
+    const all = group.flatMap(resultsOf);
     // One machine has the same result with any peers and links, unless the data depends on the peers.
     const keyOf = ({ row, speedUp: _, ...point }: SweepResult) => JSON.stringify([point, row.seconds]);
     const results = [...new Map(all.map((result) => [keyOf(result), result])).values()];

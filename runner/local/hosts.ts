@@ -1,4 +1,5 @@
 import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
@@ -89,9 +90,8 @@ export class Hosts {
   /** Kills all processes on the hosts and removes the hosts. */
   async close(): Promise<void> {
     if (this.#keeper.exitCode !== null) return;
-    const closed = new Promise((resolve) => this.#keeper.once('close', resolve));
     this.#keeper.stdin!.end();
-    await closed;
+    await once(this.#keeper, 'close');
   }
 }
 

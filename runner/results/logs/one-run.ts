@@ -62,12 +62,7 @@ function connectedGroups(logs: readonly PeerProcessLog[]): PeerProcessLog[][] {
       if (one !== other) leaders.set(one, other);
     }
   }
-  const groups = new Map<PeerName, PeerProcessLog[]>();
-  for (const log of logs) {
-    const leader = leaderOf(log.peer);
-    groups.set(leader, [...(groups.get(leader) ?? []), log]);
-  }
-  return [...groups.values()];
+  return [...Map.groupBy(logs, ({ peer }) => leaderOf(peer)).values()];
 }
 
 function peersIn(group: readonly PeerProcessLog[]): number {

@@ -23,7 +23,7 @@ interface Line {
 
 /** Splits logs by peer and process, dropping duplicate events. Each `listening` event starts a new process. */
 export function peerProcessLogs(logs: readonly Log[]): PeerProcessLog[] {
-  const byPeer = new Map<PeerName, Line[]>();
+  const distinct: Line[] = [];
   const known = new Map<string, PeerEvent[]>();
   for (const { file, events } of logs) {
     for (const { event, index } of events) {
@@ -33,12 +33,10 @@ export function peerProcessLogs(logs: readonly Log[]): PeerProcessLog[] {
       if (alike?.some((other) => isDeepStrictEqual(other, event))) continue;
       if (alike === undefined) known.set(key, [event]);
       else alike.push(event);
-      const lines = byPeer.get(peer);
-      if (lines === undefined) byPeer.set(peer, [{ event, index, file }]);
-      else lines.push({ event, index, file });
+      distinct.push({ event, index, file });
     }
   }
-  return [...byPeer].flatMap(([peer, lines]) => {
+  return [...Map.groupBy(distinct, ({ event }) => event.peer)].flatMap(([peer, lines]) => {
     lines.sort((one, other) => one.event.atMs - other.event.atMs);
     return cutAtStarts(lines).map((part) => processLog(peer, part));
   });

@@ -35,18 +35,13 @@ export function fileRemarks(logs: readonly Log[], processes: readonly PeerProces
 
 /** Notes about peers from other runs: one note per file and reason. */
 export function exclusionRemarks(excluded: readonly ExcludedLog[]): Remark[] {
-  const counts = new Map<string, { readonly files: string; readonly reason: string; readonly peers: Set<PeerName> }>();
-  for (const { log, reason } of excluded) {
-    const files = [...log.files].join(', ');
-    const key = JSON.stringify([files, reason]);
-    const count = counts.get(key) ?? { files, reason, peers: new Set() };
-    counts.set(key, count);
-    count.peers.add(log.peer);
-  }
-  return [...counts.values()].map(({ files, reason, peers: { size } }) => ({
-    files,
-    text: `ignored ${size === 1 ? 'a peer' : `${formatCount(size)} peers`} that ${reason}`,
-  }));
+  const filesOf = ({ log }: ExcludedLog) => [...log.files].join(', ');
+  const groups = Map.groupBy(excluded, (each) => JSON.stringify([filesOf(each), each.reason]));
+  return [...groups.values()].map((group) => {
+    const { size } = new Set(group.map(({ log }) => log.peer));
+    const peers = size === 1 ? 'a peer' : `${formatCount(size)} peers`;
+    return { files: filesOf(group[0]!), text: `ignored ${peers} that ${group[0]!.reason}` };
+  });
 }
 
 /** Notes about clock offsets, missing logs and duplicate shards. */
@@ -72,11 +67,9 @@ function missingRemarks(peers: readonly PeerMetrics[]): string[] {
 }
 
 function sharedShardRemarks(peers: readonly PeerMetrics[]): string[] {
-  const byShard = new Map<number, string[]>();
-  for (const { index, shard } of peers) {
-    if (shard !== null) byShard.set(shard, [...(byShard.get(shard) ?? []), formatPeer(index, null)]);
-  }
-  return [...byShard]
-    .filter(([, names]) => names.length > 1)
-    .map(([shard, names]) => `${formatList(names)} trained on the same shard (${shard}), so some data went unused`);
+  return [...Map.groupBy(peers, ({ shard }) => shard)].flatMap(([shard, group]) => {
+    if (shard === null || group.length === 1) return [];
+    const names = formatList(group.map(({ index }) => formatPeer(index, null)));
+    return `${names} trained on the same shard (${shard}), so some data went unused`;
+  });
 }

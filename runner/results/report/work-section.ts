@@ -33,8 +33,7 @@ function rowsByPeer(peers: readonly PeerSummary[]): string[][] {
 }
 
 function rowsByLimit(peers: readonly PeerSummary[]): string[][] {
-  return [...new Set(peers.map(({ limit }) => limit))].map((limit) => {
-    const group = peers.filter((peer) => peer.limit === limit);
+  return [...Map.groupBy(peers, ({ limit }) => limit)].map(([limit, group]) => {
     const share = group.reduce((sum, { workShare }) => sum + (workShare ?? 0), 0);
     return [formatQuantity(group.length, 'peer'), formatPercent(share), limit ?? '–'];
   });

@@ -47,11 +47,7 @@ function isWithin({ vector }: PeerReport, other: PeerReport): boolean {
 }
 
 function equalVectorsHaveEqualFingerprints(reports: readonly PeerReport[]): boolean {
-  const fingerprints = new Map<string, string>();
-  return reports.every(({ vector, fingerprint }) => {
-    const key = JSON.stringify(Object.entries(vector).sort(([one], [other]) => (one < other ? -1 : 1)));
-    const known = fingerprints.get(key) ?? fingerprint;
-    fingerprints.set(key, known);
-    return fingerprint === known;
-  });
+  const keyOf = ({ vector }: PeerReport) => JSON.stringify(Object.entries(vector).sort(([a], [b]) => (a < b ? -1 : 1)));
+  const groups = [...Map.groupBy(reports, keyOf).values()];
+  return groups.every((group) => group.every(({ fingerprint }) => fingerprint === group[0]!.fingerprint));
 }
