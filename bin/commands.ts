@@ -1,4 +1,5 @@
 import { type CommandGroups, OTHERS } from './program.ts';
+import { runCommands } from './run-commands.ts';
 
 /** All commands, grouped as in `murmur --help`. Each is imported on demand to keep startup fast. */
 export const commands: CommandGroups = {
@@ -17,15 +18,7 @@ export const commands: CommandGroups = {
     'compare-compression': async () => (await import('./compare-compression.ts')).compareCompressionCommand,
     estimate: async () => (await import('./estimate.ts')).estimateCommand,
   },
-  'Runs and their results:': {
-    watch: async () => (await import('./watch.ts')).watchCommand,
-    report: async () => (await import('./report.ts')).reportCommand,
-    attach: async () => (await import('./launch/reattach.ts')).attachCommand,
-    status: async () => (await import('./launch/reattach.ts')).statusCommand,
-    stop: async () => (await import('./launch/reattach.ts')).stopCommand,
-    fetch: async () => (await import('./launch/reattach.ts')).fetchCommand,
-    clean: async () => (await import('./launch/clean.ts')).cleanCommand,
-  },
+  ...runCommands,
   'Peers that you start yourself:': {
     plan: async () => (await import('./plan.ts')).planCommand,
     key: async () => (await import('./key.ts')).keyCommand,

@@ -8,7 +8,7 @@ import { requireSuited, suitedMethods } from '../trainer/compare/compression-met
 import { compressionTable } from '../trainer/compare/compression-table.ts';
 import { scenarioOf } from '../trainer/run/scenario-of.ts';
 import { exitStatus } from './exit-status.ts';
-import { collect } from './flags.ts';
+import { collect, parseList } from './flags.ts';
 import { columns } from './output.ts';
 import { saveOutput } from './save-output.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
@@ -50,7 +50,7 @@ export const compareCompressionCommand = new Command('compare-compression')
   });
 
 function parseMethods(text: string): string[] {
-  return [...new Set(text.split(',').map((name) => name.trim()))];
+  return [...new Set(parseList(text))];
 }
 
 async function compareMethods(

@@ -4,6 +4,7 @@ import { CommanderError } from 'commander';
 import { guardOutput } from '../src/support/printable.ts';
 import { printError } from './exit-status.ts';
 import { type CommandGroups, OTHERS, programFor } from './program.ts';
+import { runCommands } from './run-commands.ts';
 import { exitOnBrokenOutput } from './stop-on-signals.ts';
 
 const PARENT_POLL_MS = 500;
@@ -15,15 +16,7 @@ const commands: CommandGroups = {
     launch: async () => (await import('./launch/start.ts')).launchScriptCommand,
     estimate: async () => (await import('./estimate.ts')).estimateCommand,
   },
-  'Runs and their results:': {
-    watch: async () => (await import('./watch.ts')).watchCommand,
-    report: async () => (await import('./report.ts')).reportCommand,
-    attach: async () => (await import('./launch/reattach.ts')).attachCommand,
-    status: async () => (await import('./launch/reattach.ts')).statusCommand,
-    stop: async () => (await import('./launch/reattach.ts')).stopCommand,
-    fetch: async () => (await import('./launch/reattach.ts')).fetchCommand,
-    clean: async () => (await import('./launch/clean.ts')).cleanCommand,
-  },
+  ...runCommands,
   'Peers that you start yourself:': {
     key: async () => (await import('./key.ts')).keyCommand,
     invite: async () => (await import('./invite.ts')).inviteCommand,

@@ -4,7 +4,8 @@ import type { ReplicaResult, Run } from '../../runner/compare/comparison.ts';
 import { crossingOf, majorityCrossing, noiseOf } from '../../runner/compare/crossing.ts';
 import type { PeerMetrics } from '../../runner/events/run-metrics.ts';
 import type { Point } from '../../runner/results/report/curves.ts';
-import { overPeers, sum } from '../../runner/results/report/over-peers.ts';
+import { sum } from '../../runner/results/report/over-peers.ts';
+import { medianCurve } from '../../runner/results/report/score-curves.ts';
 import { endingOf } from '../../runner/results/summary/endings.ts';
 import { loggedPoints } from '../../runner/results/summary/logged-values.ts';
 import { spread } from '../../runner/results/summary/summary.ts';
@@ -141,10 +142,9 @@ function replicaResult(
     finalScore: median(curves.flatMap((curve) => curve.at(-1)?.y ?? [])),
     finalNoise: median(noises)!,
     fileBytes: median(peers.flatMap(({ fileBytes }) => fileBytes ?? [])),
-    byTime: overPeers(curves, (values) => median(values)!),
-    byBytes: overPeers(
+    byTime: medianCurve(curves),
+    byBytes: medianCurve(
       points.map((each) => each.map(({ swarmBytesSent, score }) => ({ x: swarmBytesSent, y: score }))),
-      (values) => median(values)!,
     ),
   };
 }

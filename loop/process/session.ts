@@ -6,6 +6,7 @@ import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { describeFailure } from '../../src/support/errors.ts';
 import type { CreateSpool } from '../../src/support/spool.ts';
+import { MAX_TIMEOUT_MS } from '../../src/system/system-clock.ts';
 import { partialResult } from '../sidecar/finishing/partial-result.ts';
 import type { StartSource } from '../sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../sidecar/model-layout.ts';
@@ -34,10 +35,7 @@ export interface OpenedSidecar {
   close(): Promise<void>;
 }
 
-/** A longer timer would fire at once. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
-
-const timerMs = (seconds: number | null) => (seconds === null ? null : Math.min(MAX_TIMER_MS, 1000 * seconds));
+const timerMs = (seconds: number | null) => (seconds === null ? null : Math.min(MAX_TIMEOUT_MS, 1000 * seconds));
 const namesOf = ({ tensors }: TensorLayout) => tensors.map(({ name }) => name);
 
 /** Returns the size of a slot. A small model has small ones, so that several are in flight. */

@@ -3,10 +3,9 @@ import { curvesFigure } from '../../runner/results/report/curves.ts';
 import type { Figure } from '../../runner/results/report/figure.ts';
 import type { PlottedRun } from '../../runner/results/report/finished-run.ts';
 import { peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../../runner/results/report/finished-run.ts';
-import { overPeers } from '../../runner/results/report/over-peers.ts';
 import { bytes, type Quantity, runTime, steps } from '../../runner/results/report/quantity.ts';
+import { medianCurve } from '../../runner/results/report/score-curves.ts';
 import { loggedNames, loggedPoints } from '../../runner/results/summary/logged-values.ts';
-import { spread } from '../../runner/results/summary/summary.ts';
 import { printable } from '../../src/support/printable.ts';
 import { POOLED_PREFIX, SITE_PREFIX } from '../../src/support/score-names.ts';
 import type { OwnLoopSummary } from './own-loop-summary.ts';
@@ -75,15 +74,7 @@ function figure(run: OwnLoopPlots, name: string, axis: Axis): Figure {
     y: { name: label, units: [[1, '']] },
     curves: [
       ...peerCurves(run, 'solid', ({ index }) => points[index]!),
-      ...(hasMedian
-        ? [
-            swarmCurve(
-              'median',
-              'solid',
-              overPeers(logging, (values) => spread(values)!.median),
-            ),
-          ]
-        : []),
+      ...(hasMedian ? [swarmCurve('median', 'solid', medianCurve(logging))] : []),
     ],
     yFrom: target && [...points, ...logging].flat().reduce((least, { y }) => Math.min(least, y), target.value),
     target: target && { level: target.value, label: `target ${target.value}` },

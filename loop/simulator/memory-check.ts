@@ -1,8 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { sum } from '../../runner/results/report/over-peers.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatBytes, formatQuantity } from '../../src/support/format.ts';
 import { hostMemory } from '../../src/system/host-memory.ts';
+import { sizeOf } from '../client/loop-tensors.ts';
 import type { RequestOf } from '../process/messages.ts';
 import type { ClientConnection } from './client-connection.ts';
 
@@ -25,10 +27,7 @@ export function requireMemoryFor(copies: number, { pid, opening }: ClientConnect
 }
 
 export function parametersIn({ tensors }: RequestOf<'open'>): number {
-  const sizes = tensors.map(({ role, shape }) =>
-    role === 'trainable' ? shape.reduce((size, side) => size * side, 1) : 0,
-  );
-  return sizes.reduce((sum, size) => sum + size, 0);
+  return sum(tensors.filter(({ role }) => role === 'trainable').map(sizeOf));
 }
 
 /** Where the system tells them apart, this leaves out the libraries that all copies share. Returns 0 if it is unknown. */

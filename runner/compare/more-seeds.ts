@@ -2,7 +2,7 @@
 import type { Comparison } from './comparison.ts';
 import { contrast, measuredRatios } from './contrast.ts';
 import { MAX_SEEDS } from './remedies.ts';
-import { type Row, rowsOf } from './rows.ts';
+import { byTime, type Row, rowsOf } from './rows.ts';
 import { standardError } from './trimmed-mean.ts';
 
 export const DEFAULT_MINUTES = 30;
@@ -48,8 +48,8 @@ export function unsettledSystems(comparison: Comparison, mayRefine: boolean): Se
 /** Returns the row that another is measured against: one machine with its kind of replica, or else the fastest. */
 function referenceOf({ replica }: Row, rows: readonly Row[]): Row {
   const alike = rows.filter((row) => row.replica === replica);
-  const secondsOf = ({ seconds }: Row) => seconds?.mean ?? Number.MAX_VALUE;
-  return alike.find(({ system }) => system.isBaseline) ?? alike.sort((a, b) => secondsOf(a) - secondsOf(b))[0]!;
+
+  return alike.find(({ system }) => system.isBaseline) ?? byTime(alike)[0]!;
 }
 
 function needsSeed(comparison: Comparison, row: Row, reference: Row, mayRefine: boolean): boolean {

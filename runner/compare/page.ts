@@ -4,10 +4,10 @@ import { type Bar, barsFigure } from '../results/report/bars.ts';
 import { peerColors } from '../results/report/colors.ts';
 import { curvesFigure, type Point } from '../results/report/curves.ts';
 import type { Figure } from '../results/report/figure.ts';
-import { overPeers } from '../results/report/over-peers.ts';
 import { escapeHtml, figureSection, foldedFigures, page, table, warningList } from '../results/report/page.ts';
 import { sizeFigure } from '../results/report/plots/file-size.ts';
 import { bytes, type Quantity, rate, runTime, samples, steps } from '../results/report/quantity.ts';
+import { medianCurve } from '../results/report/score-curves.ts';
 import { spread } from '../results/summary/summary.ts';
 import type { Comparison } from './comparison.ts';
 import { type Findings, tableOf } from './findings.ts';
@@ -86,14 +86,11 @@ function figuresOf(comparison: Comparison, findings: Findings): Record<'results'
     };
     return barsFigure(title, x, rows.map(barOf));
   };
-  const cost = (select: (result: SeedResult) => number | null) => (row: Row) => costOf(row.results, select);
+  const costBars = (title: string, x: Quantity, select: (result: SeedResult) => number | null, format = formatCount) =>
+    bars(title, x, (row) => costOf(row.results, select), format);
   const curves = (key: 'byTime' | 'byBytes', by: string, x: Quantity): Figure[] => {
     if (!countsCompleteRuns(comparison)) {
-      const median = ({ results }: Row) =>
-        overPeers(
-          results.map((result) => result[key]),
-          (values) => spread(values)!.median,
-        );
+      const median = ({ results }: Row) => medianCurve(results.map((result) => result[key]));
       return [scoresFigure(comparison, `Median ${metric} vs. ${by}`, x, (row) => [median(row)])];
     }
     if (rows.every(({ system }) => system.firstRuns.length === 0)) return [];
@@ -121,24 +118,9 @@ function figuresOf(comparison: Comparison, findings: Findings): Record<'results'
     ],
     details: [
       ...curves('byBytes', 'bytes sent', SENT),
-      bars(
-        'Bytes sent to target',
-        SENT,
-        cost((result) => result.bytes),
-        formatBytes,
-      ),
-      bars(
-        `Statistical efficiency: ${unit} to target`,
-        { samples, steps }[unit],
-        cost((result) => result.samples),
-        formatCount,
-      ),
-      bars(
-        `Hardware efficiency: ${unit} per second`,
-        rate(unit),
-        cost(({ run }) => run.samplesPerSecond),
-        formatCount,
-      ),
+      costBars('Bytes sent to target', SENT, (result) => result.bytes, formatBytes),
+      costBars(`Statistical efficiency: ${unit} to target`, { samples, steps }[unit], (result) => result.samples),
+      costBars(`Hardware efficiency: ${unit} per second`, rate(unit), ({ run }) => run.samplesPerSecond),
     ],
   };
 }

@@ -50,6 +50,12 @@ export function baselineOf({ replica }: Row, rows: readonly Row[]): Row | undefi
   return rows.find((row) => row.system.isBaseline && row.replica === replica);
 }
 
+/** Sorts rows from the fastest to those that have missed the target. */
+export function byTime(rows: readonly Row[]): Row[] {
+  const secondsOf = ({ seconds }: Row) => seconds?.mean ?? Number.MAX_VALUE;
+  return rows.toSorted((a, b) => secondsOf(a) - secondsOf(b));
+}
+
 /** Estimates a cost over the seeds. That of a miss is null, and counts as infinite. */
 export function costOf<T>(results: readonly T[], select: (result: T) => number | null): Estimate | null {
   const estimate = trimmedMean(results.map((result) => select(result) ?? Number.POSITIVE_INFINITY));

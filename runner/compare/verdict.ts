@@ -5,7 +5,7 @@ import type { Comparison, Doubt } from './comparison.ts';
 import { type Contrast, contrast, type SpeedUpRange, speedUpOf, speedUpRangeOf } from './contrast.ts';
 import { placeholderAdvice } from './lengths.ts';
 import { missRemedy } from './remedies.ts';
-import { baselineOf, type Row, rowsOf } from './rows.ts';
+import { baselineOf, byTime, type Row, rowsOf } from './rows.ts';
 
 /** The answer of a comparison. */
 export interface Verdict {
@@ -66,11 +66,6 @@ function rangeSentence(comparison: Comparison): string[] {
     if (range) return [`As measured, the speed-up of ${row.name} over ${other.name} is ${range}.`];
   }
   return [];
-}
-
-function byTime(rows: readonly Row[]): Row[] {
-  const secondsOf = ({ seconds }: Row) => seconds?.mean ?? Number.MAX_VALUE;
-  return rows.toSorted((a, b) => secondsOf(a) - secondsOf(b));
 }
 
 function answerOf(comparison: Comparison): Answer {

@@ -14,25 +14,14 @@ const EVENT_HEAD = '{"atMs":';
 const EVENT_BEGINS = /(?=\{"atMs":)/;
 
 const index = z.int().min(0).max(MAX_PEERS);
+const runnerLine = <T extends string, S extends z.ZodRawShape>(type: T, shape: S) =>
+  z.object({ peer: z.literal('runner'), type: z.literal(type), atMs: z.number(), ...shape });
 const runnerLineSchema = z.discriminatedUnion('type', [
-  z.object({ peer: z.literal('runner'), type: z.literal('run-started'), atMs: z.number(), manifest: z.string() }),
-  z.object({ peer: z.literal('runner'), type: z.literal('run-ended'), atMs: z.number() }),
-  z.object({ peer: z.literal('runner'), type: z.literal('peer-started'), atMs: z.number() }),
-  z.object({
-    peer: z.literal('runner'),
-    type: z.literal('run-warning'),
-    atMs: z.number(),
-    code: z.string().max(100),
-    message: z.string(),
-  }),
-  z.object({
-    peer: z.literal('runner'),
-    type: z.literal('peer-exited'),
-    atMs: z.number(),
-    index,
-    code: z.number().nullable(),
-    signal: z.string().max(100).nullable(),
-  }),
+  runnerLine('run-started', { manifest: z.string() }),
+  runnerLine('run-ended', {}),
+  runnerLine('peer-started', {}),
+  runnerLine('run-warning', { code: z.string().max(100), message: z.string() }),
+  runnerLine('peer-exited', { index, code: z.number().nullable(), signal: z.string().max(100).nullable() }),
 ]);
 const otherRunnerLineSchema = z.object({ peer: z.literal('runner'), type: z.string() });
 const indexedSchema = z.object({ index });

@@ -1,4 +1,4 @@
-import type { PeerMetrics, RunMetrics } from '../../events/run-metrics.ts';
+import type { PeerMetrics, ProgressPoint, RunMetrics } from '../../events/run-metrics.ts';
 import type { RunSummary } from '../summary/summary.ts';
 import { spread } from '../summary/summary.ts';
 import type { Workload } from '../workload.ts';
@@ -33,6 +33,18 @@ export function peerLabel(index: number): string {
 /** Converts an event's timestamp to the swarm's training time. */
 export function secondsInto({ metrics }: PlottedRun, atMs: number): number {
   return metrics.clock.secondsAt(atMs);
+}
+
+/** One value of a peer's progress over the training time, wherever the peer has reported it. */
+export function historyCurve(
+  run: PlottedRun,
+  { history }: PeerMetrics,
+  value: (point: ProgressPoint) => number | undefined,
+): Point[] {
+  return history.points.flatMap((point) => {
+    const y = value(point);
+    return y === undefined ? [] : { x: secondsInto(run, point.atMs), y };
+  });
 }
 
 /**

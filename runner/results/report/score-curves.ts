@@ -8,7 +8,7 @@ export function scoresOf({ peers }: RunMetrics, xOf: (point: EvaluationPoint) =>
   return peers.map(({ evaluations }) => evaluations.points.map((point) => ({ x: xOf(point), y: point.score })));
 }
 
-/** The curve of the median score across peers. */
-export function medianScores(metrics: RunMetrics, xOf: (point: EvaluationPoint) => number): Point[] {
-  return overPeers(scoresOf(metrics, xOf), (values) => spread(values)!.median);
+/** The median of several curves. See `overPeers`. */
+export function medianCurve(curves: readonly (readonly Point[])[]): Point[] {
+  return overPeers(curves, (values) => spread(values)!.median);
 }

@@ -1,6 +1,6 @@
+import { leb128 } from '../../../src/support/bytes.ts';
 import type { EvaluationPoint } from '../../events/run-metrics.ts';
-import { spread } from '../summary/summary.ts';
-import { overPeers } from './over-peers.ts';
+import { medianCurve } from './score-curves.ts';
 
 /** The CRC32C (Castagnoli) polynomial, bit-reversed. */
 const POLYNOMIAL = 0x82f63b78;
@@ -30,17 +30,17 @@ export interface Scalars {
  * has trained on. Returns null if there are no scores.
  */
 export function tensorBoardFile(scalars: readonly Scalars[], startedAtMs: number): TensorBoardFile | null {
-  return fileOf(scalars.flatMap(medianEvents), startedAtMs);
+  const records = scalars.flatMap(medianEvents);
+  if (records.length === 0) return null;
+  const head = event(startedAtMs / 1000, bytesOf(3, Buffer.from(VERSION)));
+  const name = `events.out.tfevents.${Math.floor(startedAtMs / 1000)}.murmuration`;
+  return { name, content: Buffer.concat([head, ...records].map(record)) };
 }
 
 function medianEvents({ curves, scoreTag, bytesTag }: Scalars): Buffer[] {
+  const scored = curves.filter(({ length }) => length > 0);
   const median = (of: (point: EvaluationPoint) => number) =>
-    overPeers(
-      curves
-        .filter(({ length }) => length > 0)
-        .map((points) => points.map((point) => ({ x: point.atMs, y: of(point) }))),
-      (values) => spread(values)!.median,
-    );
+    medianCurve(scored.map((points) => points.map((point) => ({ x: point.atMs, y: of(point) }))));
   const [scores, bytes] = [median(({ score }) => score), median(({ swarmBytesSent }) => swarmBytesSent)];
   // TensorBoard discards the points after a step that goes back. The median does that when a slower peer joins it, and the
   // swarm's count after a crash. The latest point of the highest step so far is kept.
@@ -52,13 +52,6 @@ function medianEvents({ curves, scoreTag, bytesTag }: Scalars): Buffer[] {
     byStep.set(step, event(atMs / 1000, varint(2, step), ...values.map((each) => bytesOf(5, each))));
   }
   return [...byStep.values()];
-}
-
-function fileOf(records: readonly Buffer[], startedAtMs: number): TensorBoardFile | null {
-  if (records.length === 0) return null;
-  const head = event(startedAtMs / 1000, bytesOf(3, Buffer.from(VERSION)));
-  const name = `events.out.tfevents.${Math.floor(startedAtMs / 1000)}.murmuration`;
-  return { name, content: Buffer.concat([head, ...records].map(record)) };
 }
 
 /** Encodes a TensorFlow `Event` message from a wall time and already encoded fields. */
@@ -78,18 +71,11 @@ function value(tag: string, number: number): Buffer {
 }
 
 function bytesOf(field: number, content: Buffer): Buffer {
-  return Buffer.concat([Buffer.from([(field << 3) | 2]), digits(content.length), content]);
+  return Buffer.concat([Buffer.from([(field << 3) | 2, ...leb128(content.length)]), content]);
 }
 
 function varint(field: number, number: number): Buffer {
-  return Buffer.concat([Buffer.from([field << 3]), digits(number)]);
-}
-
-/** Encodes a protobuf varint: seven bits per byte, least significant first. */
-function digits(number: number): Buffer {
-  const found: number[] = [];
-  for (let rest = number; rest >= 128; rest = Math.floor(rest / 128)) found.push((rest % 128) | 128);
-  return Buffer.from([...found, Math.floor(number / 128 ** found.length)]);
+  return Buffer.from([field << 3, ...leb128(number)]);
 }
 
 /** Encodes a TFRecord: length, length checksum, content, content checksum. */

@@ -3,6 +3,7 @@ import type { PeerName } from '../../../src/sum/origin.ts';
 import type { MemoryUse } from '../../../src/system/process-memory.ts';
 import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../../events/run-metrics.ts';
 import type { RunWarning } from '../../events/run-warnings.ts';
+import { sum } from '../report/over-peers.ts';
 import { agreement, endingOf, type PeerEnding, updatesIn } from './endings.ts';
 import type { Milestone } from './time-to-target.ts';
 import { costToReach } from './time-to-target.ts';
@@ -284,10 +285,6 @@ function sentByKind({ report, progress }: PeerMetrics): WireBytes | null {
 function peak({ history }: PeerMetrics, select: (footprint: Footprint) => number | undefined): number | null {
   const values = history.points.flatMap(({ footprint }) => (footprint && select(footprint)) ?? []);
   return values.length === 0 ? null : values.reduce((max, value) => Math.max(max, value));
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }
 
 /** Returns the median, minimum and maximum, or null for an empty list. */

@@ -1,24 +1,14 @@
 import type { Footprint } from '../../../../peer/events/events.ts';
 import type { PeerMetrics } from '../../../events/run-metrics.ts';
-import { curvesFigure, type Point } from '../curves.ts';
+import { curvesFigure } from '../curves.ts';
 import type { Figure } from '../figure.ts';
-import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke } from '../finished-run.ts';
+import { historyCurve, type PlottedRun, peerCurves, peerLegend, stroke } from '../finished-run.ts';
 import { bytes, runTime } from '../quantity.ts';
-
-/** Selects one value of a footprint. Returns undefined if the peer did not report it. */
-type FootprintValue = (footprint: Footprint) => number | undefined;
-
-/** The time series of one footprint value for one peer, in seconds since the start of the run. */
-function footprintSeries(run: PlottedRun, { history }: PeerMetrics, value: FootprintValue): Point[] {
-  return history.points.flatMap(({ atMs, footprint }) => {
-    const y = footprint === null ? undefined : value(footprint);
-    return y === undefined ? [] : [{ x: secondsInto(run, atMs), y }];
-  });
-}
 
 /** Plots each process's resident memory, and the part used by the network thread and the update log. */
 export function memoryFigures(run: PlottedRun): Figure[] {
-  const course = (value: FootprintValue) => (peer: PeerMetrics) => footprintSeries(run, peer, value);
+  const course = (value: (footprint: Footprint) => number | undefined) => (peer: PeerMetrics) =>
+    historyCurve(run, peer, ({ footprint }) => (footprint === null ? undefined : value(footprint)));
   const heap = course(({ memory }) => memory?.heapUsedBytes);
   const buffers = course(({ memory }) => memory?.externalBytes);
   const log = course(({ logBytes }) => logBytes);

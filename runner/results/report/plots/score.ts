@@ -6,7 +6,7 @@ import type { Figure } from '../figure.ts';
 import type { PlottedRun } from '../finished-run.ts';
 import { peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
 import { bytes, type Quantity, runTime, samples, scoreIn } from '../quantity.ts';
-import { medianScores, scoresOf } from '../score-curves.ts';
+import { medianCurve, scoresOf } from '../score-curves.ts';
 
 /**
  * The y-axis zooms in on the target. For an accuracy, it starts a fixed distance below the target. For a loss or error,
@@ -49,7 +49,7 @@ function figure(
     y: scoreIn(metric),
     curves: [
       ...peerCurves(run, 'solid', ({ index }) => points[index]!),
-      swarmCurve('median', 'solid', medianScores(metrics, xOf)),
+      swarmCurve('median', 'solid', medianCurve(points)),
     ],
     ...decisivePart({ metric, value: value ?? perfect[metric] }, points.flat()),
     target: value === null ? null : { level: value, label: `target ${formatScore(value, metric)}` },

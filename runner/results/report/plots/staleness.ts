@@ -1,19 +1,17 @@
 import type { Quantiles } from '../../../../peer/events/events.ts';
-import { spread } from '../../summary/summary.ts';
 import { curvesFigure } from '../curves.ts';
 import type { Figure } from '../figure.ts';
-import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
+import { historyCurve, type PlottedRun, peerCurves, peerLegend, stroke, swarmCurve } from '../finished-run.ts';
 import { overPeers } from '../over-peers.ts';
 import { age, runTime } from '../quantity.ts';
+import { medianCurve } from '../score-curves.ts';
 
 /** Plots how stale updates were when they were applied, which is the cost of training asynchronously. */
 export function ageFigure(run: PlottedRun): Figure {
   const { peers } = run.metrics;
   const quantile = (which: keyof Quantiles) => (peer: (typeof peers)[number]) =>
-    peer.history.points.flatMap(({ atMs, updateAgeSeconds }) =>
-      updateAgeSeconds === null ? [] : [{ x: secondsInto(run, atMs), y: updateAgeSeconds[which] }],
-    );
-  const median = overPeers(peers.map(quantile('p50')), (values) => spread(values)!.median);
+    historyCurve(run, peer, ({ updateAgeSeconds }) => updateAgeSeconds?.[which]);
+  const median = medianCurve(peers.map(quantile('p50')));
   const worst = overPeers(peers.map(quantile('p99')), (values) => Math.max(...values));
   return curvesFigure({
     title: 'Update staleness over time',

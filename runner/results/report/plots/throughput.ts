@@ -1,6 +1,6 @@
 import { curvesFigure, type Point } from '../curves.ts';
 import type { Figure } from '../figure.ts';
-import { type PlottedRun, peerCurves, peerLegend, secondsInto, stroke, swarmCurve } from '../finished-run.ts';
+import { historyCurve, type PlottedRun, peerCurves, peerLegend, stroke, swarmCurve } from '../finished-run.ts';
 import { overPeers, sum } from '../over-peers.ts';
 import { rate, runTime } from '../quantity.ts';
 
@@ -9,9 +9,7 @@ const SPAN_SECONDS = 5;
 
 /** Plots samples or steps per second of training time, which includes evaluating and waiting. */
 export function throughputFigure(run: PlottedRun, unit: 'samples' | 'steps'): Figure {
-  const samples = run.metrics.peers.map(({ history }) =>
-    history.points.map((point) => ({ x: secondsInto(run, point.atMs), y: point.samples })),
-  );
+  const samples = run.metrics.peers.map((peer) => historyCurve(run, peer, (point) => point.samples));
   return curvesFigure({
     title: 'Throughput over time',
     description: `Training ${unit} per second for each peer and for the swarm, averaged over five seconds`,

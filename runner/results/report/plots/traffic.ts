@@ -5,6 +5,7 @@ import { wireColors } from '../colors.ts';
 import { curvesFigure } from '../curves.ts';
 import type { Figure, LegendItem } from '../figure.ts';
 import {
+  historyCurve,
   MAX_SHOWN_PEERS,
   type PlottedRun,
   peerCurves,
@@ -28,9 +29,7 @@ export function trafficFigures(run: PlottedRun): Figure[] {
 
 function sentByPeer(run: PlottedRun): Figure {
   const { metrics, summary } = run;
-  const sent = metrics.peers.map(({ history }) =>
-    history.points.map(({ atMs, bytesSent }) => ({ x: secondsInto(run, atMs), y: bytesSent })),
-  );
+  const sent = metrics.peers.map((peer) => historyCurve(run, peer, ({ bytesSent }) => bytesSent));
   return curvesFigure({
     title: 'Bytes sent over time',
     description: 'Cumulative bytes written to sockets by each peer and by the swarm',
