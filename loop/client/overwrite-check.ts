@@ -20,11 +20,10 @@ export class OverwriteCheck {
   }
 
   /** Runs an action that overwrites the weights. */
-  async around<T>(weights: readonly LoopTensor[], action: () => Promise<T>): Promise<T> {
+  async around(weights: readonly LoopTensor[], action: () => Promise<void>): Promise<void> {
     const before = await sampleOf(weights);
-    const result = await action();
+    await action();
     this.#sync = { before, after: await sampleOf(weights) };
-    return result;
   }
 
   /** Call after each step. Throws CONFIG_INVALID. */

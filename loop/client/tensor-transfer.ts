@@ -119,14 +119,11 @@ export class TensorTransfer {
   }
 
   #send(request: Request): Promise<unknown> {
-    return handled(this.#client.request(request));
+    const response = this.#client.request(request);
+    // An error rejects every chunk in flight, but only the first of them is awaited.
+    response.catch(() => {});
+    return response;
   }
-}
-
-/** An error rejects every chunk in flight, but only the first of them is awaited. */
-function handled<T>(response: Promise<T>): Promise<T> {
-  response.catch(() => {});
-  return response;
 }
 
 function totalSize(tensors: readonly Values[]): number {

@@ -83,13 +83,13 @@ export class LoopLog {
     schedule(first, FIRST_PROGRESS_MS);
   }
 
-  /** Writes the last line. */
   /** Says why the training has ended early. See `FinishedSite`. */
   outlastedSite(): void {
     const problem = 'a site with other data finished first, so the model omits the steps that this peer took afterward';
     this.#write('info', `${problem}; pass max_steps on all peers, so that they end together`);
   }
 
+  /** Writes the last line. */
   ended({ report, isComplete, compressed }: SidecarResult): void {
     this.#cancelProgress();
     const seconds = (this.#clock.nowMs() - this.#joinedMs) / 1000;

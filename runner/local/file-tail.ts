@@ -14,7 +14,7 @@ export class FileTail {
 
   constructor(path: string, onLine: (line: string) => void) {
     this.path = path;
-    this.#lines = new LineSplitter(MAX_LINE_BYTES, onLine, () => {});
+    this.#lines = new LineSplitter(MAX_LINE_BYTES, onLine);
   }
 
   /** Reads what has been appended since the last call. */

@@ -7,7 +7,7 @@ export class LineSplitter {
   #heldBytes = 0;
   #skipping = false;
 
-  constructor(maxBytes: number, onLine: (line: string) => void, onTooLong: () => void) {
+  constructor(maxBytes: number, onLine: (line: string) => void, onTooLong = () => {}) {
     this.#maxBytes = maxBytes;
     this.#onLine = onLine;
     this.#onTooLong = onTooLong;

@@ -11,7 +11,7 @@ import { EventFeed } from '../../runner/results/sinks/event-feed.ts';
 import { LiveView } from '../../runner/results/sinks/live-view.ts';
 import { JsonLines, PeerLines } from '../../runner/results/sinks/peer-lines.ts';
 import { PrometheusMetrics } from '../../runner/results/sinks/prometheus.ts';
-import { EventsFile, runSinks } from '../../runner/results/sinks/sinks.ts';
+import { eventsFile, runSinks } from '../../runner/results/sinks/sinks.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { trainerWorkload } from '../../trainer/results/trainer-workload.ts';
 import { testManifest } from '../support/manifest.ts';
@@ -108,7 +108,7 @@ const liveView = () =>
 const sinks: Record<string, (folder: RunFolder) => EventSink> = {
   'JSON lines': () => new JsonLines(ignore),
   'lines on the terminal': () => new PeerLines(ignore, 'accuracy'),
-  'events.jsonl': (folder) => new EventsFile(folder),
+  'events.jsonl': eventsFile,
   metrics: () => new RunMetrics(manifest),
   'metrics for Prometheus': () => new PrometheusMetrics(),
   'events over HTTP': () => new EventFeed(manifest),

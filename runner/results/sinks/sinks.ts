@@ -34,20 +34,8 @@ class PeerWarnings implements EventSink {
 /**
  * Writes `events.jsonl` in the run's folder. If the disk is full, the folder buffers the events and reports any loss.
  */
-export class EventsFile implements EventSink {
-  readonly #folder: RunFolder;
-
-  constructor(folder: RunFolder) {
-    this.#folder = folder;
-  }
-
-  event(event: RunEvent): void {
-    this.#folder.log(event);
-  }
-
-  end(): Promise<void> {
-    return this.#folder.close();
-  }
+export function eventsFile(folder: RunFolder): EventSink {
+  return { event: (event) => folder.log(event), end: () => folder.close() };
 }
 
 export interface RunSinksInit {
@@ -59,5 +47,5 @@ export interface RunSinksInit {
 /** Creates the event sinks of `murmur run`. */
 export function runSinks({ folder, metrics, view }: RunSinksInit): EventSink {
   const terminal = [view, new PeerWarnings((line) => view.print(line))];
-  return combineSinks([new ThinnedSink(new EventsFile(folder)), metrics, ...terminal]);
+  return combineSinks([new ThinnedSink(eventsFile(folder)), metrics, ...terminal]);
 }

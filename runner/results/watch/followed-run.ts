@@ -17,11 +17,7 @@ export class FollowedRun {
   readonly metrics: RunMetrics;
   /** Whether the runner has reported the end of the run. */
   isOver = false;
-  readonly #lines = new LineSplitter(
-    MAX_LINE_BYTES,
-    (line) => this.#take(line),
-    () => {},
-  );
+  readonly #lines = new LineSplitter(MAX_LINE_BYTES, (line) => this.#take(line));
   readonly #places = new Map<PeerName, number>();
   /** Events that each peer sent before it had a shard. */
   readonly #early = new Map<PeerName, PeerEvent[]>();
