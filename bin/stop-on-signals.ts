@@ -7,11 +7,12 @@ const REPEAT_MS = 1_000;
 /** Batch systems send these ahead of a time limit. SIGTERM follows, and must not count as a second request. */
 const WARNINGS: readonly NodeJS.Signals[] = ['SIGUSR1', 'SIGUSR2'];
 
-/** Disposing of it removes the signal handlers. */
 export interface StopSignal extends Disposable {
   readonly signal: AbortSignal;
   /** Handles the parent's exit: starts a graceful stop, or exits immediately if a stop was already requested. */
   readonly orphaned: () => void;
+  /** Removes the signal handlers, as disposing of it does. */
+  readonly release: () => void;
 }
 
 interface StopOptions {
@@ -63,18 +64,18 @@ export function stopOnSignals({
     process.off('SIGHUP', hangUp);
     onLoss = leave;
   };
-  return { signal, orphaned, [Symbol.dispose]: release };
+  return { signal, orphaned, release, [Symbol.dispose]: release };
 }
 
 /** Like `stopOnSignals`, but also stops when the parent process that forked this one exits. */
-export function stopOnSignalsOrParentExit(): Omit<StopSignal, 'orphaned'> {
+export function stopOnSignalsOrParentExit(): Pick<StopSignal, 'signal'> & Disposable {
   // Undefined without an IPC parent. False if the parent has already exited, in which case no event will fire.
   const { connected } = process as { connected?: boolean };
   if (connected === undefined) return stopOnSignals();
   // Ctrl-C reaches the whole process group. Ignore it, because the parent decides when to stop its children.
   const ignore = () => {};
   process.on('SIGINT', ignore);
-  const { signal, orphaned, [Symbol.dispose]: release } = stopOnSignals({ requests: ['SIGTERM'] });
+  const { signal, orphaned, release } = stopOnSignals({ requests: ['SIGTERM'] });
   if (connected) process.once('disconnect', orphaned);
   else orphaned();
   return {

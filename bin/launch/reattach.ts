@@ -22,18 +22,13 @@ export const attachCommand = launchedCommand(
   'attach',
   'follow a launched run to its end, restart hosts that have rebooted, and fetch its results',
   async (run, json) => {
-    if (await followToEnd(run, json)) return (await concludeLaunch(run, json)).status;
+    const { signal, release } = stopOnSignals();
+    await showing(run, json, () => run.follow(signal)).finally(release);
+    if (!signal.aborted) return (await concludeLaunch(run, json)).status;
     printNotice(`detached; to stop the run, use murmur stop ${quote(run.folder)}`);
     return exitStatus.failed;
   },
 );
-
-/** Returns false if it is interrupted. */
-async function followToEnd(run: LaunchedRun, json: boolean): Promise<boolean> {
-  using stop = stopOnSignals();
-  await showing(run, json, () => run.follow(stop.signal));
-  return !stop.signal.aborted;
-}
 
 export const stopCommand = launchedCommand(
   'stop',
