@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import itertools
 import math
 import numbers
 import operator
@@ -101,8 +102,7 @@ def score_batches(values: Mapping[str, Any]) -> Iterator[dict[str, float]]:
                 scores.append((name, number))
             continue
         warnings.warn(f"swarm.log skipped {name!r}: {problem}", stacklevel=3)
-    for start in range(0, len(scores), MAX_SCORES):
-        yield dict(scores[start : start + MAX_SCORES])
+    yield from map(dict, itertools.batched(scores, MAX_SCORES, strict=False))
 
 
 def as_float(value: Any) -> float | None:

@@ -125,6 +125,11 @@ def sample_count(data: Any) -> int:
     """Returns 0 for a stream, and for a plain sequence, which a loop may build anew from its step or of its batches."""
     if isinstance(data, (list, tuple, range)) or not (isinstance(data, Sized) and hasattr(data, "__getitem__")):
         return 0
+    return length_of(data)
+
+
+def length_of(data: Any) -> int:
+    """Returns 0 for a sampler or a loader without a length."""
     try:
         return len(data)
     except TypeError, NotImplementedError:

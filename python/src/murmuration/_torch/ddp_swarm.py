@@ -10,7 +10,6 @@ from torch import Tensor
 from .._core.logging import info, warn
 from .._core.membership import Summary
 from .._core.peer import BestModel
-from .._core.weights import Region
 from .group import script_timeout
 from .lockstep import RANK_ENDED, Lockstep, is_closed_connection
 from .swarm import Swarm
@@ -77,16 +76,12 @@ def _explain_closed_connection() -> None:
         warn(RANK_ENDED)
 
 
-class _Sample(Region):
-    """Keeps a fraction of the weights that are written to it."""
+class _Sample:
+    """Implements `Region`. Keeps a fraction of the weights that are written to it."""
 
     def __init__(self, size: int) -> None:
-        self._size = size
+        self.size = size
         self.values = torch.zeros(-(-size // SAMPLE_STRIDE), dtype=torch.float32, device="cpu")
-
-    @property
-    def size(self) -> int:
-        return self._size
 
     def read(self, offset: int, into: memoryview) -> None:
         raise NotImplementedError

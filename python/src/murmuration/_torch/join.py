@@ -13,9 +13,10 @@ from .._core.arguments import checked, options_of
 from .._core.logging import info
 from .._core.loss_probe import LossProbe, Untrusted
 from .._core.seeds import own_seed
+from .._core.share import length_of
 from .atomic_save import make_saves_atomic
 from .averages import MovingAverage
-from .data.sampler import length_of, seed_host_generators
+from .data.sampler import seed_host_generators
 from .data.split import inner_loader, is_split_by_hand, split_loader
 from .group import Group
 from .model import evaluating, is_optimizer

@@ -15,12 +15,11 @@ from .._core.interrupts import deferred_interrupt
 from .._core.loss_probe import LossProbe
 from .._core.membership import Membership, Summary
 from .._core.peer import BestModel
-from .._core.share import Splitter, sample_count
+from .._core.share import Splitter, length_of, sample_count
 from . import departures, model_file
 from .averages import MovingAverage
 from .data.data_check import DataCheck
 from .data.data_sketch import Rows, sketch_of
-from .data.sampler import length_of
 from .data.split import inner_loader, is_stream, split
 from .gradient_hook import GradientHook
 from .group import Group

@@ -11,7 +11,7 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
-from .sampler import length_of
+from ..._core.share import length_of
 from .split import base_of, is_stream
 
 

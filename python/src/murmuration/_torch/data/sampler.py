@@ -13,6 +13,7 @@ import torch
 from torch.utils.data import Sampler
 
 from ..._core.seeds import seed_python
+from ..._core.share import length_of
 
 # A custom sampler runs this far ahead, so that switching the random state costs little.
 BLOCK_INDICES = 1024
@@ -101,14 +102,6 @@ class CyclingShardSampler(ShardSampler):
         order = itertools.islice(self._order(epoch), len(self) - len(self) % self._unit)
         own = (self._shard + epoch) % self._peers
         return (index for position, index in enumerate(order) if position // self._unit % self._peers == own)
-
-
-def length_of(sampler: Any) -> int:
-    """Returns 0 for a sampler or a loader without a length."""
-    try:
-        return len(sampler)
-    except TypeError, NotImplementedError:
-        return 0
 
 
 def _shared_order(sampler: Any, seed: int, epoch: int) -> Iterator[Any]:

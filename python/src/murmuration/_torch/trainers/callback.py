@@ -14,8 +14,8 @@ from torch.utils.data import DataLoader
 from ..._core.errors import MurmurationError, unsplit_error
 from ..._core.evaluation import with_direction
 from ..._core.membership import Summary
+from ..._core.share import length_of
 from ..._core.state_file import planning
-from ..data.sampler import length_of
 from ..data.split import cycle_loader, is_splittable, is_stream, split_loader, split_stream
 from ..join import join
 from ..swarm import Swarm
