@@ -1,7 +1,5 @@
 """The `murmur` command."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

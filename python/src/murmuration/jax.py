@@ -9,8 +9,6 @@ swarm.finish()
 params = swarm.params
 """
 
-from __future__ import annotations
-
 import contextlib
 import fnmatch
 import functools

@@ -1,7 +1,5 @@
 """Trains in a swarm with Keras 3, on its JAX or PyTorch backend."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Fine-tunes in a swarm with the trainer of `mlx_lm`."""
 
-from __future__ import annotations
-
 import dataclasses
 import itertools
 from collections.abc import Callable, Iterator

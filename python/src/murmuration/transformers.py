@@ -1,7 +1,5 @@
 """Trains in a swarm with the Hugging Face `Trainer`."""
 
-from __future__ import annotations
-
 import functools
 import math
 import numbers

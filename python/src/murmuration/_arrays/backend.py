@@ -1,7 +1,5 @@
 """What the client needs from an array library, and from a model that is made of its arrays."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass

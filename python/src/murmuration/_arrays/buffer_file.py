@@ -1,7 +1,5 @@
 """Checkpoints the arrays that change without being trained: buffers such as batch norm's, and an optimizer's state."""
 
-from __future__ import annotations
-
 import zipfile
 from collections.abc import Callable, Mapping
 from pathlib import Path

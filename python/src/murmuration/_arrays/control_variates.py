@@ -1,7 +1,5 @@
 """The arithmetic of control variates for JAX, MLX and Keras. It runs on the host, so that it suits any sharding."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

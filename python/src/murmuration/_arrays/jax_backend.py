@@ -1,7 +1,5 @@
 """Reads and changes JAX arrays shard by shard, because XLA would gather a whole array to slice it."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from typing import Any, NamedTuple

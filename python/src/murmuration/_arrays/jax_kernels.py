@@ -1,7 +1,5 @@
 """Reads and changes a JAX array on one device. The kernels' shapes depend only on the array, so each compiles once."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Lets the user rename and transpose arrays, so that they match the tensors of another framework."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 

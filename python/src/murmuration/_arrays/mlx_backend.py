@@ -1,7 +1,5 @@
 """Reads and changes MLX arrays. Only the loop's thread may evaluate them, so a read does that at once."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import mlx.core as mx

@@ -1,7 +1,5 @@
 """The state of an MLX optimizer, for a checkpoint."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

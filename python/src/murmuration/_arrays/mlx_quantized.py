@@ -1,7 +1,5 @@
 """Describes the weight of a quantized MLX layer, so that peers can compare it in any precision."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import mlx.core as mx

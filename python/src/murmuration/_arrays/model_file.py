@@ -1,7 +1,5 @@
 """Saves and loads the arrays of a model as a `.mur` file, in the layout that the peers share."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Mapping

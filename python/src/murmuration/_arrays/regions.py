@@ -1,7 +1,5 @@
 """Presents arrays as the regions of 32-bit words that cross to the peer process."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import numpy as np

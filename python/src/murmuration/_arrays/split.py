@@ -1,7 +1,5 @@
 """Gives each peer its share of data that is the same on all peers."""
 
-from __future__ import annotations
-
 import importlib
 import itertools
 import sys

@@ -1,7 +1,5 @@
 """Holds one partition of the weights and a batch of received entries, so that the loop can train on during a sync."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 from typing import Any

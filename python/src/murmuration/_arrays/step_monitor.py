@@ -1,7 +1,5 @@
 """Samples the weights around each step, to measure its size and to detect a loop that overwrites the synced weights."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Measures for how long the loop is held up."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Iterator

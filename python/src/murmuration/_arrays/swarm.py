@@ -1,7 +1,5 @@
 """What the handles for JAX, MLX and Keras have in common."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

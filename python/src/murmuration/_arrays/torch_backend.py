@@ -1,7 +1,5 @@
 """Reads and changes the PyTorch tensors of Keras, in place."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import torch

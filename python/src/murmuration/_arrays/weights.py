@@ -1,7 +1,5 @@
 """The arrays of a model, as the core of the client sees them."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Lets a child process use all cores of the job, although OpenMP has bound the thread that starts it to one."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import os

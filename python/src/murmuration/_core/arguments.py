@@ -1,7 +1,5 @@
 """Converts the user's arguments to JSON values. The peer process checks their ranges."""
 
-from __future__ import annotations
-
 import datetime
 import itertools
 import math

@@ -1,7 +1,5 @@
 """Locates a range of concatenated tensors."""
 
-from __future__ import annotations
-
 import bisect
 import itertools
 from collections.abc import Iterator, Mapping

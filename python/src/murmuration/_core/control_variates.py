@@ -1,7 +1,5 @@
 """The seam for control variates, which correct the gradients of peers whose data differs."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import Protocol

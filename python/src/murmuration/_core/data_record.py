@@ -1,7 +1,5 @@
 """Records in the state folder what data a loop has split, so that its checkpoint is not resumed on other data."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import weakref

@@ -1,7 +1,5 @@
 """Why a peer has left, and what a loop that trains on is told."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 

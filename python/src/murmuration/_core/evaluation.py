@@ -1,7 +1,5 @@
 """Puts the shared weights into the model for an evaluation, and pools the scores. All ranks call the same methods."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Collection, Mapping

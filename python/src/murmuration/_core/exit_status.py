@@ -1,7 +1,5 @@
 """Fails the process if a last checkpoint could not be written, and there was no call that could raise the error."""
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -1,7 +1,5 @@
 """Extends the script's signal handlers while the loop waits for its peer."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 import threading

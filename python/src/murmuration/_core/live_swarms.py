@@ -1,7 +1,5 @@
 """The peers of this process that have not left, so that a notebook cell that is run again can replace its peer."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import re

@@ -1,7 +1,5 @@
 """The `murmuration` logger, which prints progress unless the application has configured logging itself."""
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

@@ -1,7 +1,5 @@
 """Tests the updates of untrusted peers on this peer's own data, at the request of its poisoning detector."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager

@@ -1,7 +1,5 @@
 """A training loop's membership in a swarm, whatever its framework."""
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import os

@@ -1,7 +1,5 @@
 """Writes and reads `.mur` files. A child process codes them, and a client only streams the bytes of its tensors."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

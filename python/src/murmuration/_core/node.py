@@ -1,7 +1,5 @@
 """Runs the JavaScript that this package ships, with the Node.js of its dependency."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

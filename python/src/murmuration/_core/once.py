@@ -1,7 +1,5 @@
 """Runs a setup function once per process, even if peers in several threads need it at the same time."""
 
-from __future__ import annotations
-
 import functools
 import threading
 from collections.abc import Callable

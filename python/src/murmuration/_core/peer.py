@@ -1,7 +1,5 @@
 """The steps of a peer's life, as requests to its child process. Only the leader of a site has one."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import sys

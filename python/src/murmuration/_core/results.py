@@ -1,7 +1,5 @@
 """Records the scores and the size of a final model, which a script knows only after its peer has exited."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Mapping

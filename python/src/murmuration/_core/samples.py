@@ -1,7 +1,5 @@
 """Chooses the few weights from which a client measures how a model moves."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 # About a thousand values show how a model has moved, and cost little next to a sync.

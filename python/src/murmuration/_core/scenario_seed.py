@@ -1,7 +1,5 @@
 """Applies a scenario's seed, so that a script without a seed of its own repeats too."""
 
-from __future__ import annotations
-
 import importlib.abc
 import multiprocessing
 import os

@@ -1,7 +1,5 @@
 """Follows the swarm's progress."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Protocol
 

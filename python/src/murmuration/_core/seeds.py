@@ -1,7 +1,5 @@
 """Gives each peer random numbers of its own."""
 
-from __future__ import annotations
-
 import random
 import sys
 

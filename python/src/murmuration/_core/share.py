@@ -1,7 +1,5 @@
 """Deals a dataset to the peers, in the same way whatever their frameworks."""
 
-from __future__ import annotations
-
 import numbers
 import random
 import weakref

@@ -1,7 +1,5 @@
 """Memory that the client and its peer process both map."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import mmap

@@ -1,7 +1,5 @@
 """The part of a checkpoint that only the client can read, in a file beside the peer's own."""
 
-from __future__ import annotations
-
 import contextlib
 import contextvars
 import os

@@ -1,7 +1,5 @@
 """Syncs one partition of the weights at a time, on a thread that works while the loop takes its next steps."""
 
-from __future__ import annotations
-
 import collections
 import concurrent.futures
 import threading

@@ -1,7 +1,5 @@
 """Syncs a site's weights after each step, as the peer plans it. All ranks call the same methods."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Copies regions to and from the peer process, through a small buffer, and lets it work on the stages."""
 
-from __future__ import annotations
-
 import base64
 import collections
 import mmap

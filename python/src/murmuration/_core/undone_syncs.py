@@ -1,7 +1,5 @@
 """Detects a loop that overwrites what each sync has brought from the swarm."""
 
-from __future__ import annotations
-
 from .errors import MurmurationError
 
 # With fewer entries, a step can undo a sync by chance.

@@ -1,7 +1,5 @@
 """The seam between the client and a framework. Only these objects know where the weights live."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, Protocol, TypedDict

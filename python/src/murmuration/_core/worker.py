@@ -1,7 +1,5 @@
 """The thread that talks to the peer process while the loop trains on."""
 
-from __future__ import annotations
-
 import queue
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Deals the batches of `fit` to the peers. Keras shuffles alike in every process, and shows a callback no data."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Applies the control variates inside a Keras optimizer, because a callback sees no gradients."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

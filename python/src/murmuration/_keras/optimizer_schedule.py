@@ -1,7 +1,5 @@
 """Makes the learning rate schedule inside a Keras optimizer follow the swarm's progress."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import keras

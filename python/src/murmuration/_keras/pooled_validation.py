@@ -1,7 +1,5 @@
 """Makes `fit` validate the shared weights, and shows the other callbacks the pooled scores."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Makes Keras trace a step again, after a change to something that the old trace holds."""
 
-from __future__ import annotations
-
 import functools
 from typing import Any, Literal
 

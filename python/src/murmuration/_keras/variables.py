@@ -1,7 +1,5 @@
 """The variables of a Keras model, under names that are the same on every peer and backend."""
 
-from __future__ import annotations
-
 import collections
 import contextlib
 import re

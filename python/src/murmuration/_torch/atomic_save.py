@@ -1,7 +1,5 @@
 """Keeps copies of a script from corrupting a file that they all write with `torch.save`."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

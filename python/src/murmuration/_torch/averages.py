@@ -1,7 +1,5 @@
 """Makes a moving average of the weights begin at the swarm's weights, and end equal on all peers."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import Any, Literal

@@ -1,7 +1,5 @@
 """The arithmetic of control variates. The peer decides when they are used, with what rank, and how strongly."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable, Sequence
 

@@ -134,7 +134,7 @@ def _replace_all_reduce(ddp: DistributedDataParallel) -> None:
         return
     wrapper: Any = weakref.ref(ddp)
 
-    # DDP compares the annotations with its own types, so this module cannot postpone their evaluation.
+    # DDP compares the annotations with its own types, so they cannot be strings.
     def reduce(_: Any, bucket: dist.GradBucket) -> torch.futures.Future[Tensor]:  # type: ignore[name-defined]
         if wrapper() not in _jobs:
             raise refusal("join_ddp has failed, so this model is not synced", "wrap it again to train with DDP")

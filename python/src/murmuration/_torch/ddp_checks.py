@@ -1,7 +1,5 @@
 """Finds the DDP wrappers of a job, and refuses what needs an all-reduce between the peers in every step."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Sequence
 

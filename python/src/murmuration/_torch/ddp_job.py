@@ -1,7 +1,5 @@
 """Does the work of DDP's all-reduce with a swarm."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Uses the process group of a DDP job to tell its peers where to listen and whom to join."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

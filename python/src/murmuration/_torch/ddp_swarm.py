@@ -1,7 +1,5 @@
 """The swarm of a DDP job, whose script knows nothing of it."""
 
-from __future__ import annotations
-
 import sys
 
 import torch

@@ -1,7 +1,5 @@
 """Notices a loop that trains on after its peer has left, which would otherwise look like training in the swarm."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from torch import Tensor

@@ -1,7 +1,5 @@
 """`murmur doctor --device`: trains two peers on a device, and prints each finding as a line of JSON."""
 
-from __future__ import annotations
-
 import concurrent.futures
 import json
 import logging

@@ -1,7 +1,5 @@
 """Samples the gradients of the matrices that Muon trains, whose orthogonalized steps have no dominant directions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 import torch

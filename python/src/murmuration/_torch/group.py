@@ -1,7 +1,5 @@
 """Lets a torch.distributed group act as one peer."""
 
-from __future__ import annotations
-
 import datetime
 import functools
 import os

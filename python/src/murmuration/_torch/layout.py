@@ -1,7 +1,5 @@
 """Where the weights of a site live. Here, every rank holds all of them; sharding/ has the other case."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 

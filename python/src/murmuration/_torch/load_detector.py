@@ -1,7 +1,5 @@
 """Tells a load of other weights, as with `load_state_dict`, from the small or regular edits that some loops make."""
 
-from __future__ import annotations
-
 import collections
 
 import torch

@@ -1,7 +1,5 @@
 """Keeps the ranks of a DDP job within about one pass of each other, which scripts take for granted."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """Checkpoints a PyTorch loop's buffers, optimizers and schedulers, and its position in the data."""
 
-from __future__ import annotations
-
 import gc
 import weakref
 from collections.abc import Callable, Mapping, Sequence

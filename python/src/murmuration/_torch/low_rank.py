@@ -1,7 +1,5 @@
 """Randomized subspace iteration that never reads a value on the host."""
 
-from __future__ import annotations
-
 import collections
 from collections.abc import Sequence
 

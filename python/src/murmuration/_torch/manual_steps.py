@@ -1,7 +1,5 @@
 """Measures the steps of a loop that updates the weights itself, so that its edits do not count as bad steps."""
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 from torch.utils.hooks import RemovableHandle, unserializable_hook

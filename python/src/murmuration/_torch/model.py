@@ -1,7 +1,5 @@
 """Finds the tensors of a model and gives them names that are the same on every peer."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator, Sequence

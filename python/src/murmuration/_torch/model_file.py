@@ -1,7 +1,5 @@
 """Saves and loads the tensors of a PyTorch model as a `.mur` file."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Iterator, Mapping

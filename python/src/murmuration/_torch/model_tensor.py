@@ -1,7 +1,5 @@
 """One tensor of a model, which may be a rank's shard of it."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Any, Literal, cast

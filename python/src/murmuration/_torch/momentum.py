@@ -1,7 +1,5 @@
 """Clears an optimizer's momentum, so that the next steps do not repeat one that was discarded."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tells the peer the facts about a loop from which it can detect a mistake."""
 
-from __future__ import annotations
-
 import gc
 import threading
 from collections.abc import Callable, Sequence

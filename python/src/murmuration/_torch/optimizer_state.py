@@ -1,7 +1,5 @@
 """Saves and restores the state of optimizers and their schedulers, and keeps the settings that the script has now."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Mapping
 from typing import Any

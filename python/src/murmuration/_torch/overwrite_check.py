@@ -1,7 +1,5 @@
 """Detects a copy of the weights that is out of reach, and that overwrites what each sync has brought from the swarm."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

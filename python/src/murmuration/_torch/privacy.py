@@ -1,7 +1,5 @@
 """Keeps the privacy loss that Opacus reports true in a swarm."""
 
-from __future__ import annotations
-
 import inspect
 import secrets
 from collections.abc import Sequence, Sized

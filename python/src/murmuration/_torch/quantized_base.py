@@ -1,7 +1,5 @@
 """Describes a frozen weight that bitsandbytes holds in 4 bits, so that peers can compare it in any precision."""
 
-from __future__ import annotations
-
 import importlib
 from typing import Any
 

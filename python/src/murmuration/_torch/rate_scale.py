@@ -1,7 +1,5 @@
 """Applies a learning rate that is meant for the combined batch of a DDP job to the batch of one peer."""
 
-from __future__ import annotations
-
 import inspect
 import math
 import sys

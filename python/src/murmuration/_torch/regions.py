@@ -1,7 +1,5 @@
 """Presents tensors as the regions of 32-bit words that cross to the peer process."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Checks that the ranks of a site hold replicas, before rank 0 overwrites them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from torch import Tensor, nn

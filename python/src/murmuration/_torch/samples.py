@@ -1,7 +1,5 @@
 """Cheap summaries of tensors, which need no copy of them."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Handles a learning rate schedule that was sized for the unsplit loader, and so is longer than the run."""
 
-from __future__ import annotations
-
 import copy
 import types
 import warnings

@@ -1,7 +1,5 @@
 """Fits a learning rate schedule that was sized for the unsplit loader to the shorter epochs."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from typing import Any

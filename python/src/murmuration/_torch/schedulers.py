@@ -1,7 +1,5 @@
 """Makes learning rate schedulers follow the swarm's progress."""
 
-from __future__ import annotations
-
 import gc
 import warnings
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """A vector that the peer process maps, and that a device copies to and from."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import weakref

@@ -1,7 +1,5 @@
 """Measures how far each step moves the weights, so that the peer can tell a bad step from an edit."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import torch

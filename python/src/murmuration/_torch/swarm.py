@@ -1,7 +1,5 @@
 """The handle that `join` returns."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from typing import Any, overload

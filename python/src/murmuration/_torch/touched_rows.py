@@ -1,7 +1,5 @@
 """Follows which rows of a table its sparse gradients have changed, so that a sync can skip the others."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

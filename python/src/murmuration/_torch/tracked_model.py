@@ -1,7 +1,5 @@
 """Follows a model's tensors while the loop replaces, unfreezes or edits them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Warns early if the weights keep changing while no step is counted."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Moves an optimizer's own copies of the weights along with the model, so that its next step does not undo a sync."""
 
-from __future__ import annotations
-
 import contextlib
 import weakref
 from collections.abc import Hashable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The weights of a PyTorch model, as the core of the client sees them."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Lets the peers compare the first data that they split, and the order in which its sampler deals it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

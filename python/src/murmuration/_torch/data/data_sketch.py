@@ -1,7 +1,5 @@
 """Summarizes a few samples of a data set, so that the peers that split it can check that they all have the same."""
 
-from __future__ import annotations
-
 import collections
 import dataclasses
 import itertools

@@ -1,7 +1,5 @@
 """Lets a loop over epochs continue where an earlier process was, although it begins again at its first epoch."""
 
-from __future__ import annotations
-
 import gc
 import itertools
 import math

@@ -1,7 +1,5 @@
 """Deals the indices of a sampler that is the same on all peers to those peers."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import random

@@ -1,7 +1,5 @@
 """Gives each peer its share of a data loader, a dataset or a stream that is the same on all peers."""
 
-from __future__ import annotations
-
 import copy
 import importlib
 import itertools

@@ -1,7 +1,5 @@
 """The geometry of shards: which part of a row-major range of a tensor a rank holds."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The layout of a site whose ranks each hold a part of the model, as with FSDP2, tensor parallelism or ZeRO."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """DeepSpeed ZeRO, whose float32 master weights are synced. Each of its steps copies them to the model."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """What the callbacks for the Hugging Face `Trainer` and for Lightning have in common."""
 
-from __future__ import annotations
-
 import inspect
 import math
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Makes Lightning validate the shared weights, and shows its callbacks the pooled scores."""
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Keeps peers on one file system from overwriting and deleting each other's checkpoints."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from typing import Any

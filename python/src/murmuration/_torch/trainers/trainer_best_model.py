@@ -1,7 +1,5 @@
 """Reconciles the best checkpoint of the Hugging Face `Trainer` with the best model of the swarm."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from typing import Any

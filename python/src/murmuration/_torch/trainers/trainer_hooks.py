@@ -1,7 +1,5 @@
 """Extends the Hugging Face `Trainer` where its callbacks do not reach. All changes are undone when the peer leaves."""
 
-from __future__ import annotations
-
 import copy
 import functools
 import inspect
