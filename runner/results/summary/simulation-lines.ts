@@ -11,8 +11,6 @@ export const CODING_TEXTS: Readonly<Record<Coding, string>> = {
   blocking: "charged, on the loop's own 2 GHz core",
   free: 'not charged, so a large model will be slower on real machines',
 };
-/** The log has all of them. */
-const LISTED_FAULTS = 8;
 
 /** Says what was simulated. */
 export function simulationLines({ seed, links, step, coding, faults }: SimulatedSetup): SummaryLine[] {
@@ -33,8 +31,7 @@ export function simulationLines({ seed, links, step, coding, faults }: Simulated
 }
 
 export function describeFaults(faults: Simulation['faults']): string {
-  const more = faults.length > LISTED_FAULTS ? [`${faults.length - LISTED_FAULTS} more`] : [];
-  return formatList([...faults.slice(0, LISTED_FAULTS).map(describeFault), ...more]);
+  return formatList(faults.map(describeFault));
 }
 
 export function skippedFaultsText(faults: Simulation['faults']): string {
