@@ -8,7 +8,7 @@ import { requireSuited, suitedMethods } from '../trainer/compare/compression-met
 import { compressionTable } from '../trainer/compare/compression-table.ts';
 import { scenarioOf } from '../trainer/run/scenario-of.ts';
 import { exitStatus } from './exit-status.ts';
-import { collect } from './flags.ts';
+import { collect, parseList } from './flags.ts';
 import { columns } from './output.ts';
 import { saveOutput } from './save-output.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
@@ -50,7 +50,7 @@ export const compareCompressionCommand = new Command('compare-compression')
   });
 
 function parseMethods(text: string): string[] {
-  return [...new Set(text.split(',').map((name) => name.trim()))];
+  return [...new Set(parseList(text))];
 }
 
 async function compareMethods(
@@ -64,24 +64,20 @@ async function compareMethods(
   const scenario = await scenarioOf(name, { set: [...changed, ...shorter, ...set] });
   for (const method of chosen ?? []) await requireSuited(scenario, method, process.cwd());
   const methods = chosen ?? (await suitedMethods(scenario, process.cwd()));
-  const signals = stopOnSignalsOrParentExit();
+  using stop = stopOnSignalsOrParentExit();
   const folder = join(out, `compression-${network}`);
   const progress = json ? process.stderr : process.stdout;
-  try {
-    const result = await compareCompression(
-      { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: signals.signal },
-      { network, scenario, methods, folder, working: process.cwd() },
-    );
-    if (result === null) {
-      process.stderr.write('murmur: interrupted\n');
-      return exitStatus.failed;
-    }
-    await saveOutput([[join(folder, 'compression.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
-    const { caption, rows, notes } = compressionTable(result);
-    progress.write(['', `${network}. ${caption}`, ...columns(rows, ['method']), ...notes, ''].join('\n'));
-    if (json) process.stdout.write(`${JSON.stringify(result)}\n`);
-    return exitStatus.reached;
-  } finally {
-    signals.release();
+  const result = await compareCompression(
+    { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: stop.signal },
+    { network, scenario, methods, folder, working: process.cwd() },
+  );
+  if (result === null) {
+    process.stderr.write('murmur: interrupted\n');
+    return exitStatus.failed;
   }
+  await saveOutput([[join(folder, 'compression.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
+  const { caption, rows, notes } = compressionTable(result);
+  progress.write(['', `${network}. ${caption}`, ...columns(rows, ['method']), ...notes, ''].join('\n'));
+  if (json) process.stdout.write(`${JSON.stringify(result)}\n`);
+  return exitStatus.reached;
 }

@@ -1,7 +1,5 @@
 """Lets a loop over epochs continue where an earlier process was, although it begins again at its first epoch."""
 
-from __future__ import annotations
-
 import gc
 import itertools
 import math
@@ -11,7 +9,7 @@ from typing import Any
 
 from torch.utils.data import DataLoader
 
-from .sampler import length_of
+from ..._core.share import length_of
 from .split import base_of, is_stream
 
 
