@@ -1,7 +1,7 @@
 import { MAX_LEVELS } from '../../src/compression/coded-tensor.ts';
 import { DEFAULT_QUANTIZER, quantizers } from '../../src/compression/quantizers/quantizers.ts';
 import { codersByName } from '../../src/compression/tensor-coders/tensor-coders.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure } from '../../src/support/errors.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { fileGoal } from '../compression/model/file-goal.ts';
 import { DEFAULT_PRUNER, pruners } from '../compression/pruners/pruners.ts';
@@ -82,13 +82,13 @@ export function withMethod(scenario: Scenario, name: string): Scenario {
   if (second !== undefined) {
     const problem = `${name} has more than one ${second.kind}`;
     const hint = 'separate them with a comma to compare them';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--methods', problem, hint });
+    throw configError('--methods', problem, hint);
   }
   const { density, levels, goal } = scenario.compression;
   if ([goal ?? []].flat().some((each) => 'loss' in fileGoal(each))) {
     const problem = 'cannot be a tolerated loss here, because peers would then choose the method themselves';
     const hint = "use a file size, such as '10 kB'";
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.goal', problem, hint });
+    throw configError('compression.goal', problem, hint);
   }
   // Fix the quantizer, or the goal would select its own.
   const sized = goal === undefined ? {} : { goal, quantizer: DEFAULT_QUANTIZER };

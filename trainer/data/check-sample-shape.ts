@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { type Dataset, sampleSize } from './dataset.ts';
 
@@ -25,5 +25,5 @@ export function requireMatchingShapes(
   const problem =
     `the ${dataset.name} data needs ${dataInputs} inputs and ${dataset.outputShape.join('x')} outputs, ` +
     `but the model has ${modelInputs} inputs and ${outputShape.join('x')} outputs`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  throw configError(field, problem, hint);
 }

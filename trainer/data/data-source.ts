@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import type { TaskName } from '../tasks/task.ts';
 import type { DownloadComponents, DownloadOptions } from './builtin/download.ts';
@@ -147,10 +147,9 @@ export function usedSamples(
   place: string,
 ): number {
   if (requested === null || requested <= present) return requested ?? present;
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: `data.${split}`,
-    problem: `${requested} samples were requested, but ${place} has only ${present}`,
-    hint: `use at most ${present}, or null to use all samples`,
-  });
+  throw configError(
+    `data.${split}`,
+    `${requested} samples were requested, but ${place} has only ${present}`,
+    `use at most ${present}, or null to use all samples`,
+  );
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { arrays } from './arrays/arrays.ts';
 import { cifar10 } from './builtin/cifar10.ts';
@@ -40,11 +40,10 @@ export function requireKnownOptions({ kind, ...data }: { readonly kind: string }
     const kinds = [...dataSources.values()]
       .filter((source) => source.options?.includes(option))
       .map(({ name }) => name);
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: `data.${option}`,
-      problem: `this option is not supported when data.kind is ${kind}`,
-      hint: kinds.length > 0 ? `remove it, or set data.kind to ${kinds.join(' or ')}` : 'remove it',
-    });
+    throw configError(
+      `data.${option}`,
+      `this option is not supported when data.kind is ${kind}`,
+      kinds.length > 0 ? `remove it, or set data.kind to ${kinds.join(' or ')}` : 'remove it',
+    );
   }
 }

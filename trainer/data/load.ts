@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import type { DownloadComponents, DownloadOptions } from './builtin/download.ts';
 import { type DataSource, type DataSpec, trainCountForEvaluation } from './data-source.ts';
@@ -53,7 +53,7 @@ function requireSameInput({ name, inputs = ['images'] }: DataSource, { preparati
   if (inputs.includes(input.kind)) return;
   const problem = `the model was trained on ${INPUT_NAMES[input.kind]}, but data.kind is ${name}`;
   const hint = 'set data.kind and data.path to data of that kind, or remove start';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
+  throw configError('start', problem, hint);
 }
 
 /**
@@ -86,7 +86,7 @@ export async function loadTestSet(
   if (['table', 'numbers'].includes(dataset.preparation?.input.kind ?? '')) {
     const problem = `${place} holds tabular or numeric data, which can only be scaled with the training statistics`;
     const hint = 'murmur shrink does not support such data; use murmur evaluate or murmur predict instead';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+    throw configError(field, problem, hint);
   }
   return dataset;
 }

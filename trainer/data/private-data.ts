@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { DatasetLosses } from './data-loss.ts';
 import {
   type DataFields,
@@ -41,7 +41,7 @@ export async function openPrivateData(
     if (source.task === undefined) {
       const problem = `this field is required for private ${source.name} data, so that all peers use one scaling`;
       const hint = 'set it to a file that every peer has, which then defines the classes, the scaling and the test set';
-      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.testPath', problem, hint });
+      throw configError('data.testPath', problem, hint);
     }
     // Private data differs between peers by design, so there is no digest to compare.
     return { ...pooled(await openSites(data, { holdsOut: true, reference: saved }), false), digest: null };
@@ -60,7 +60,7 @@ export async function openPrivateData(
       `the test samples have the shape ${shared.sampleShape.join('x')}, ` +
       `but this peer's training samples have the shape ${other.sampleShape.join('x')}`;
     const hint = 'set data.size to resize both';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.testPath', problem, hint });
+    throw configError('data.testPath', problem, hint);
   }
   const alone = pooled(sites, true);
   const warnings = [...new Set([...(alone.warnings ?? []), ...(shared.warnings ?? [])])];

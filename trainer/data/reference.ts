@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 import type { Dataset, Split } from './dataset.ts';
 import type { Preparation } from './preparation.ts';
 import type { NumberColumn } from './tables/table-preparation.ts';
@@ -38,7 +38,7 @@ export function unknownClass(field: string, name: string, unknown: string, known
   const owner = field === 'start' ? 'saved model' : 'run';
   const problem = `${name} has the class ${unknown}, which is not one of the ${owner}'s classes (${known.join(', ')})`;
   const hint = `${field === 'start' ? NEW_HEAD_HINT : `add the class to ${field}`}, or correct the label`;
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  return configError(field, problem, hint);
 }
 
 /** Renumbers the labels to match a list of classes, of which the data may have only some. Throws CONFIG_INVALID. */

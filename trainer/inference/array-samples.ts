@@ -1,11 +1,11 @@
 import { basename, dirname, join } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import { openArrays, type StoredArray } from '../data/arrays/array-file.ts';
 import { arrayRole } from '../data/arrays/array-names.ts';
 import { targetsAsIn } from '../data/arrays/array-targets.ts';
 import type { NpyArray } from '../data/arrays/npy-array.ts';
 import { type NumbersPreparation, writeNumbers } from '../data/arrays/numbers-preparation.ts';
+import { unreadable } from '../data/read-file.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { arrayWarnings } from './array-warnings.ts';
 import type { InputSamples } from './samples.ts';
@@ -36,7 +36,7 @@ export async function arraySamples(
   if (sizeOf(shape.slice(1)) !== size) {
     const given = shape.length > 1 ? `has shape ${shape.slice(1).join(' x ')}` : 'is a scalar';
     const problem = `each sample ${given}, but the model expects ${input.shape.join(' x ')}`;
-    throw unfit(path, 'samples', problem, 'pass an array whose first dimension is the batch dimension');
+    throw unreadable(path, 'samples', problem, 'pass an array whose first dimension is the batch dimension');
   }
   return {
     count: shape[0]!,
@@ -59,11 +59,11 @@ export async function openSampleArray(path: string, disk: Disk, sampleShape: rea
   }));
   const samples = all.filter(({ role }) => all.length === 1 || role.holds !== 'targets');
   const [chosen] = PARTS.flatMap((part) => samples.filter(({ role }) => role.part === part));
-  if (chosen === undefined) throw unfit(path, 'arrays', 'the file has no samples', 'save them with numpy.save');
+  if (chosen === undefined) throw unreadable(path, 'arrays', 'the file has no samples', 'save them with numpy.save');
   const read = async ({ array }: { readonly array: StoredArray }) => array.read();
   const found = await read(chosen);
   if (typeof found.values[0] === 'string') {
-    throw unfit(path, chosen.array.name, 'the array contains strings', 'pass a numeric array');
+    throw unreadable(path, chosen.array.name, 'the array contains strings', 'pass a numeric array');
   }
   const { shape } = found;
   const isSingle = shape[0] !== 1 && sizeOf(shape) === sizeOf(sampleShape);
@@ -118,8 +118,4 @@ export function arrayTargets(targets: NpyArray | null, usage: Usage): InputSampl
 
 function sizeOf(shape: readonly number[]): number {
   return shape.reduce((product, side) => product * side, 1);
-}
-
-function unfit(file: string, field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
 }

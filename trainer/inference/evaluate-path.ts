@@ -1,11 +1,11 @@
 import type { BackendName } from '../../src/config/backends.ts';
 import type { Scores } from '../../src/config/metrics.ts';
-import { MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { lossMessages } from '../data/data-loss.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { findImageColumn } from '../data/images/image-metadata.ts';
 import { isTrainingData, loadTestSet } from '../data/load.ts';
+import { unreadable } from '../data/read-file.ts';
 import { openRecords } from '../data/records/open-records.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import type { Container } from '../formats/mur/container.ts';
@@ -106,7 +106,7 @@ async function evaluateRows(
   onRemarks({ notes, warnings });
   if (loss === undefined) {
     const problem = 'no sample has a valid target for this model';
-    throw new MurmurError({ code: 'DATA_CORRUPT', file: path, field: 'targets', problem, hint: targetHint(input) });
+    throw unreadable(path, 'targets', problem, targetHint(input));
   }
   const data = input.kind === 'numbers' ? 'arrays' : input.kind;
   return { loss, ...scores, samples: scored, backend, data, warnings, task };

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import type { Tokenizer } from '../data/text/tokenizer.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
@@ -99,7 +99,7 @@ function readPrompt(prompt: string, tokenizer: Tokenizer): number[] {
     const characters = [...unknown].map((each) => JSON.stringify(each)).join(', ');
     const problem = `the model's vocabulary does not contain ${characters}`;
     const hint = 'remove these characters, or train on text that contains them';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--prompt', problem, hint });
+    throw configError('--prompt', problem, hint);
   }
   const tokens = Array.from(tokenizer.encode(prompt === '' ? '\n' : prompt));
   return tokens.length > 0 ? tokens : [0];

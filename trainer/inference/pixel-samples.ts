@@ -1,7 +1,7 @@
-import { MurmurError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import type { NpyArray } from '../data/arrays/npy-array.ts';
 import { MAX_IDX_BYTES, parseIdx } from '../data/builtin/idx.ts';
+import { unreadable } from '../data/read-file.ts';
 import { openShards } from '../data/tables/open-rows.ts';
 import { labelColumnOfImages } from '../data/tables/pixel-table.ts';
 import { readColumns } from '../data/tables/read-columns.ts';
@@ -65,7 +65,7 @@ export async function pixelsInTable(
   const pixels = table.columns.filter(({ name }, at) => isPixel(name, at));
   if (pixels.length !== size) {
     const problem = `the table has ${names.length} columns, but the model expects images of ${input.shape.join(' x ')}`;
-    throw unfit(path, 'columns', problem, `provide one column for each of the ${size} pixels, or pass PNG files`);
+    throw unreadable(path, 'columns', problem, `provide one column for each of the ${size} pixels, or pass PNG files`);
   }
   const { length: count } = table.rows;
   const values = new Float32Array(count * size);
@@ -99,12 +99,12 @@ function samplesOf(input: ImageInput, { file, values, shape, right, notes }: Pix
   const isPlanar = shape.join() === [channels, height, width].join();
   if (!isPlanar && !fits.some((each) => each.join() === shape.join())) {
     const problem = `the images are ${shape.join(' x ')}, but the model expects ${input.shape.join(' x ')}`;
-    throw unfit(file, 'images', problem, 'resize them, or pass PNG files, which are resized automatically');
+    throw unreadable(file, 'images', problem, 'resize them, or pass PNG files, which are resized automatically');
   }
   for (let at = 0; at < values.length; at++) {
     if (values[at]! >= 0 && values[at]! <= BRIGHTEST) continue;
     const hint = `scale the pixels from 0 (black) to either 1 or ${BRIGHTEST} (white)`;
-    throw unfit(file, 'pixels', `the value ${values[at]} is out of range`, hint);
+    throw unreadable(file, 'pixels', `the value ${values[at]} is out of range`, hint);
   }
   const write = pixelWriter(input, whiteLevel([values]), isPlanar && channels > 1);
   return {
@@ -117,8 +117,4 @@ function samplesOf(input: ImageInput, { file, values, shape, right, notes }: Pix
     right,
     notes,
   };
-}
-
-function unfit(file: string, field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
 }

@@ -3,7 +3,7 @@ import { foreignSettingError, type GivenExchange } from '../../peer/strategies/e
 import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
 import { codersNamed } from '../../src/compression/tensor-coders/tensor-coders.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { budgetOf } from '../compression/model/budget.ts';
 import { fileGoal } from '../compression/model/file-goal.ts';
@@ -43,7 +43,7 @@ export function requireKnownParts({
   if (peers > MAX_WATCHED) {
     const problem = `supports at most ${MAX_WATCHED} peers, because each peer monitors all others`;
     const hint = 'use fewer peers, or set exchange.untrusted to false';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'exchange.untrusted', problem, hint });
+    throw configError('exchange.untrusted', problem, hint);
   }
 }
 
@@ -51,7 +51,7 @@ function requireOneSplit({ shards, labelsPerPeer, ...data }: Omit<Manifest['data
   const field = (['dirichlet', 'sizes'] as const).find((name) => data[name] !== undefined);
   if (field === undefined || (shards !== 'own' && labelsPerPeer === null)) return;
   const problem = `cannot be combined with ${shards === 'own' ? 'private data' : 'data.labelsPerPeer'}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: `data.${field}`, problem, hint: 'remove one of them' });
+  throw configError(`data.${field}`, problem, 'remove one of them');
 }
 
 /** Throws CONFIG_INVALID if a pruner or quantizer is incompatible with the model or with the other settings. */
@@ -67,7 +67,7 @@ export function requirePrunable({
     if (!quantizerOf(quantizer).round || (density === 1 && bytes === undefined)) continue;
     const problem = `${quantizer} cannot be combined with pruning`;
     const hint = 'set compression.density to 1 and remove compression.goal, or choose another quantizer';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.quantizer', problem, hint });
+    throw configError('compression.quantizer', problem, hint);
   }
   const { pruner, quantizer } = compression;
   const parts = [
@@ -79,6 +79,6 @@ export function requirePrunable({
     if (lacking === null) continue;
     const problem = `${part.name} needs ${lacking}, which ${model.name} does not have`;
     const hint = `choose another ${kind} or another model`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: `compression.${kind}`, problem, hint });
+    throw configError(`compression.${kind}`, problem, hint);
   }
 }

@@ -1,5 +1,5 @@
 import { isTrainable, trainableLayout } from '../../src/config/variable-layout.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { budgetOf } from '../compression/model/budget.ts';
@@ -38,10 +38,9 @@ function requireReachable(manifest: Manifest, usage: Usage | undefined, budget: 
   const share = frozen > 0 ? `, of which the frozen tensors take ${formatBytes(frozen)}` : '';
   const least = formatBytes(sizeOf(model.tensors(weights)));
   const remedies = [frozen > 0 && 'unfreeze layers', budget.levels === null && 'set compression.levels'];
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'compression.goal',
-    problem: `${formatBytes(budget.bytes!)} is too small, because the file needs about ${least} without its weights${share}`,
-    hint: `${['raise the goal', ...remedies].filter(Boolean).join(', ')}, or use a smaller model`,
-  });
+  throw configError(
+    'compression.goal',
+    `${formatBytes(budget.bytes!)} is too small, because the file needs about ${least} without its weights${share}`,
+    `${['raise the goal', ...remedies].filter(Boolean).join(', ')}, or use a smaller model`,
+  );
 }

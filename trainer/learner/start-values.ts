@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isMeasured, isTrainable, type Layout, trainableLayout } from '../../src/config/variable-layout.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure, MurmurError } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { NEW_HEAD_HINT } from '../data/reference.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
@@ -89,7 +89,7 @@ export function startParameters(container: Container, { model, exchange, seed = 
     [container.model.topology, adapts ? withoutAdapters(model.topology) : model.topology],
     ['in the start file', "in the run's model"],
   );
-  if (difference !== null) throw incompatibleStart(difference, `use the same model in both, or ${NEW_HEAD_HINT}`);
+  if (difference !== null) throw configError('start', difference, `use the same model in both, or ${NEW_HEAD_HINT}`);
   let parameters = parametersOf(container);
   if (adapts) {
     const weights = new Map(
@@ -103,7 +103,8 @@ export function startParameters(container: Container, { model, exchange, seed = 
   const largest = MAX_FIXED_POINT_VALUE * fixedPointUnit(exchange.latticeBits);
   const tooLarge = parameters.find((value) => !(Math.abs(value) <= largest));
   if (tooLarge !== undefined) {
-    throw incompatibleStart(
+    throw configError(
+      'start',
       `contains a weight of ${tooLarge}, but exchange.latticeBits allows at most ${largest}`,
       'lower exchange.latticeBits',
     );
@@ -123,8 +124,4 @@ function withoutAdapters(topology: unknown): unknown {
 function invalidStart(file: string, problem: string): MurmurError {
   const hint = 'copy the start file that was saved next to the original manifest';
   return new MurmurError({ code: 'FILE_INVALID', file, field: 'start', problem, hint });
-}
-
-function incompatibleStart(problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
 }

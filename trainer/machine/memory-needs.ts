@@ -2,7 +2,7 @@ import { strategyNamed } from '../../peer/strategies/registry.ts';
 import { assignedGpu } from '../../runner/local/nvidia-gpus.ts';
 import type { BackendName } from '../../src/config/backends.ts';
 import { trainableLayout } from '../../src/config/variable-layout.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
 import { hostMemory } from '../../src/system/host-memory.ts';
 import { isGpu } from '../compute/compute.ts';
@@ -57,7 +57,7 @@ export function requireHostMemory({ model, exchange }: Manifest, peers: number, 
   if (size <= MAX_PINNED_PARAMETERS) return;
   if (!strategyNamed(exchange.strategy).isPlanned) {
     const problem = `pinned plans and baselines take at most ${formatCount(MAX_PINNED_PARAMETERS)} parameters`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'exchange', problem, hint: 'use the default exchange' });
+    throw configError('exchange', problem, 'use the default exchange');
   }
   const hint = peers > 1 ? 'run fewer peers on each machine, or use a smaller model' : 'use a smaller model';
   requireRoom(`${formatCount(size)} parameters`, size * peers * HOST_BYTES, { available, place: 'this machine', hint });
@@ -108,5 +108,5 @@ function needsOn(backend: BackendName, { layout, activationBytes, attentionScore
 function requireRoom(what: string, bytes: number, { available, place, hint }: Memory): void {
   if (!(bytes > available)) return;
   const problem = `${what} need at least ${formatBytes(bytes)} of memory, but ${place} has ${formatBytes(available)}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+  throw configError('model', problem, hint);
 }

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { isTrainable, type Layout, layoutOf, type VariableSpec } from '../../src/config/variable-layout.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
 import { type GraphLayer, isChain, layerGraph, MAX_LAYERS } from './layer-graph.ts';
 import { elementCount, type Layer, type LayerSpec, outputShapeSchema, shapeSchema } from './layers/layer.ts';
@@ -276,5 +276,5 @@ function checked<T>(where: string, check: () => T, hint: string): T {
 }
 
 function invalidTopology(problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'model.topology', problem, hint });
+  return configError('model.topology', problem, hint);
 }

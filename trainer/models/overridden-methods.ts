@@ -1,5 +1,5 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 
 /** The methods that decide what a model, a layer, an activation or an initializer computes. */
 const COMPUTING_METHODS = ['call', 'apply', 'build'];
@@ -24,7 +24,7 @@ export function refuseOverriddenMethods(model: LayersModel): void {
     if (method === undefined) continue;
     const problem = `${name} overrides the method ${method} of ${part.getClassName()}, and custom code in a model is not supported`;
     const hint = 'use only built-in layers, or train the model in your own loop with joinSwarm';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint });
+    throw configError('model', problem, hint);
   }
 }
 

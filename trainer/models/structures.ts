@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import type { GraphLayer } from './layer-graph.ts';
 import { isReparameterized } from './layers/reparameterized-weights.ts';
@@ -91,7 +91,7 @@ export function restructured(topology: Topology, name: string): Topology {
   if (nodes.every((node) => replace(node, inputWidth(node, nodes, inputShape)) === null)) {
     const problem = `${name} does not apply to any layer of this model`;
     const hint = 'remove the structure field or choose another structure';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'structure', problem, hint });
+    throw configError('structure', problem, hint);
   }
   const layers: GraphLayer[] = [
     { className: 'InputLayer', config: { batch_input_shape: [null, ...inputShape] }, inputs: [] },

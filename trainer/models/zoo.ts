@@ -1,5 +1,5 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { Dataset } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf, type Topology } from './model-spec.ts';
@@ -149,12 +149,7 @@ export function topologyOf(
 function zooTopology(name: string, data?: DataShapes): Topology {
   const model = zoo.get(name);
   if (!model) {
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'model',
-      problem: `unknown model ${name}`,
-      hint: `use one of ${zooNames.join(', ')}`,
-    });
+    throw configError('model', `unknown model ${name}`, `use one of ${zooNames.join(', ')}`);
   }
   return modelSpecOf(model.build(data ?? model.defaultShapes).toJSON()).topology;
 }

@@ -3,7 +3,7 @@ import { openCheckpoint, verifyCheckpoint } from '../../peer/checkpoint/checkpoi
 import { isTrainable, trainableLayout } from '../../src/config/variable-layout.ts';
 import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure } from '../../src/support/errors.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
 import { contentOfFile } from '../../src/support/spool.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
@@ -39,7 +39,7 @@ export async function readCheckpointAsStart(path: string, assumed: InitialWeight
     if (!isFailure(error)) throw error;
     const problem = `cannot use the checkpoint ${path} (${error.message})`;
     const hint = 'keep the model, seed and start file of the run that wrote it, or start from its .mur file';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
+    throw configError('start', problem, hint);
   }
 }
 

@@ -1,7 +1,7 @@
 import { access } from 'node:fs/promises';
 import { join, resolve, sep } from 'node:path';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
 import { formatList, formatQuantity } from '../../src/support/format.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
@@ -26,11 +26,11 @@ export async function resolveDataPaths(scenario: Scenario, workingFolder: string
   const data = { ...scenario.data, path: [given].flat()[0] ?? null };
   if (data.shards === 'own' && processes !== null && mode === 'real') {
     const problem = 'peers in one process share one data set, so they cannot use data.shards=own';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'processes', problem, hint: 'remove processes' });
+    throw configError('processes', problem, 'remove processes');
   }
   if (Array.isArray(given) && given.length < peers) {
     const problem = `lists the data of ${given.length} peers, but the run has ${peers}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint: 'give one path for each' });
+    throw configError('data.path', problem, 'give one path for each');
   }
   const { files } = dataSourceOf(data.kind);
   const withShared = async (found: Manifest['data']) => {
@@ -40,12 +40,11 @@ export async function resolveDataPaths(scenario: Scenario, workingFolder: string
   };
   if (data.path === null) return withShared(data);
   if (files === null) {
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'data.path',
-      problem: `the ${data.kind} data set is generated, so it takes no path`,
-      hint: 'remove data.path, or set data.kind to the kind of your files',
-    });
+    throw configError(
+      'data.path',
+      `the ${data.kind} data set is generated, so it takes no path`,
+      'remove data.path, or set data.kind to the kind of your files',
+    );
   }
   const paths = [given!].flat().map((path) => resolve(workingFolder, path));
   for (const path of paths) {
@@ -93,7 +92,7 @@ async function sitesOf({ path, paths, testPath }: DataSpec, peers: number): Prom
   if (path === null) {
     const problem = 'is required when data.shards is own';
     const hint = 'set it to a folder with one subfolder per peer';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint });
+    throw configError('data.path', problem, hint);
   }
   const entries = (await nodeDisk.list(path, 2 * MAX_PEERS)) ?? [];
   const folders = entries

@@ -2,7 +2,7 @@ import type * as z from 'zod';
 import { requireOwnSettings } from '../../peer/strategies/exchange-settings.ts';
 import { check, isSection } from '../../src/config/check.ts';
 import type { PrunerDefinition, QuantizerDefinition, StrategyDefinition } from '../../src/methods/definitions.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { requireKnownParts } from '../learner/check-manifest.ts';
 import type { TaskName } from '../tasks/task.ts';
@@ -56,16 +56,11 @@ export function resolveOverridden(definition: unknown): Scenario {
   requireCompressionParameters(scenario.compression);
   if (scenario.newHead && scenario.start === null) {
     const problem = 'needs a model to start from';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'newHead', problem, hint: 'set start, or remove it' });
+    throw configError('newHead', problem, 'set start, or remove it');
   }
   if (scenario.target.replicaBytes !== null && scenario.target.value === null) {
     const advice = 'set target.value, or use compression.goal';
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'target.replicaBytes',
-      problem: 'needs a score',
-      hint: advice,
-    });
+    throw configError('target.replicaBytes', 'needs a score', advice);
   }
   return scenario;
 }
@@ -103,5 +98,5 @@ function withSampleLimit(definition: unknown): unknown {
   if (limits?.epochs === undefined) return definition;
   if (limits.samples === undefined) return { ...(definition as object), limits: { ...limits, samples: 1 } };
   const problem = 'cannot be combined with limits.samples';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'limits.epochs', problem, hint: 'set only one of them' });
+  throw configError('limits.epochs', problem, 'set only one of them');
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 import { countsBySize, peerShard } from '../learner/peer-shard.ts';
 import { fillDataCache } from '../machine/data-cache.ts';
 import { dataSpecOf, openAt, privateDataFolders } from './data.ts';
@@ -31,10 +31,5 @@ export async function withEpochsAsSamples(scenario: Scenario, workingFolder: str
 }
 
 function unusable(problem: string): MurmurError {
-  return new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'limits.epochs',
-    problem,
-    hint: 'set limits.samples instead',
-  });
+  return configError('limits.epochs', problem, 'set limits.samples instead');
 }

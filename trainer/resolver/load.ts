@@ -3,7 +3,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { registerHooks } from 'node:module';
 import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { nearest } from '../../src/support/nearest-name.ts';
 import { zooNames } from '../models/zoo.ts';
 import type { ScenarioDefinition } from './define-scenario.ts';
@@ -115,7 +115,7 @@ function notFound(given: string, names: readonly string[]): MurmurError {
 }
 
 function unusable(given: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: `scenario ${given}`, problem, hint });
+  return configError(`scenario ${given}`, problem, hint);
 }
 
 /**

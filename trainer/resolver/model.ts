@@ -1,6 +1,6 @@
 import { access } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { foldedLike } from '../compression/model/fold-norms.ts';
 import { refuseHuggingFaceModel } from '../formats/interchange/hugging-face.ts';
@@ -103,7 +103,7 @@ export async function modelFile(source: string, workingFolder: string): Promise<
   if (isThere) return path;
   if (!/[/\\]|\.json$/i.test(source)) return null;
   const hint = `use a TensorFlow.js model.json, the output of Keras's model.to_json(), or one of ${zooNames.join(', ')}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem: `${path} does not exist`, hint });
+  throw configError('model', `${path} does not exist`, hint);
 }
 
 /** Returns the script's model, calling its factory function if it has one. Throws CONFIG_INVALID. */
@@ -118,6 +118,6 @@ export async function buildModel(
     return (source as (...given: DataShapes[]) => BuiltModel)(...given);
   } catch (error) {
     const problem = `the model function threw ${scriptProblem(error, null)}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint: 'fix it in the scenario' });
+    throw configError('model', problem, 'fix it in the scenario');
   }
 }

@@ -1,6 +1,6 @@
 import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { refuseHuggingFaceModel } from '../formats/interchange/hugging-face.ts';
 import { conversionHint, HEAD_BYTES } from '../formats/interchange/model-formats.ts';
@@ -46,5 +46,5 @@ async function headOf(path: string): Promise<Uint8Array> {
 }
 
 export function unusableStart(problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
+  return configError('start', problem, hint);
 }

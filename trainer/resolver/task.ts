@@ -1,5 +1,5 @@
 import type { Goal } from '../../src/config/metrics.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import type { DataSpec } from '../data/data-source.ts';
 import { dataSourceOf } from '../data/data-sources.ts';
 import type { Manifest } from '../manifest.ts';
@@ -28,22 +28,20 @@ export function targetOfRun({ target }: Scenario, { task }: Pick<Manifest, 'task
   const { name, metrics } = taskOf({ name: task?.name });
   const metric = target.metric ?? metrics[0];
   if (metrics.includes(metric)) return { ...target, metric };
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'target.metric',
-    problem: `the ${name} task has no ${metric} metric`,
-    hint: `set target.metric to ${metrics.join(' or ')}`,
-  });
+  throw configError(
+    'target.metric',
+    `the ${name} task has no ${metric} metric`,
+    `set target.metric to ${metrics.join(' or ')}`,
+  );
 }
 
 /** Returns the target of a run whose time is measured. Throws CONFIG_INVALID if it has none. */
 export function requireTarget({ target }: Pick<Manifest, 'target'>): Goal {
   const { metric, value } = target;
   if (value !== null) return { metric, value };
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'target.value',
-    problem: 'is required to measure the time to a target',
-    hint: 'set it in the scenario or with --set target.value=...',
-  });
+  throw configError(
+    'target.value',
+    'is required to measure the time to a target',
+    'set it in the scenario or with --set target.value=...',
+  );
 }

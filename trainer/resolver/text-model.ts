@@ -1,4 +1,4 @@
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { MAX_OUTPUT_ENTRIES } from '../models/layers/layer.ts';
 import { type DataShapes, topologyOf } from '../models/zoo.ts';
 
@@ -20,12 +20,11 @@ export function textTopologyOf(name: string, shapes: DataShapes): ReturnType<typ
   const mostTokens = largestThatFits(vocabulary, (tokens) => build(1, tokens) !== null);
   // The text is not the cause, so rethrow the model's own error.
   if (mostTokens === 0) return topologyOf(name, shapes);
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'data.tokens',
-    problem: `a vocabulary of ${vocabulary} tokens gives ${name} too many parameters`,
-    hint: `use "bytes" or a tokenizer with at most ${mostTokens} tokens`,
-  });
+  throw configError(
+    'data.tokens',
+    `a vocabulary of ${vocabulary} tokens gives ${name} too many parameters`,
+    `use "bytes" or a tokenizer with at most ${mostTokens} tokens`,
+  );
 }
 
 /** Throws CONFIG_INVALID if one sequence has more logits than any model supports. */
@@ -48,10 +47,9 @@ function largestThatFits(tooLarge: number, fits: (size: number) => boolean): num
 }
 
 function contextTooLong(context: number, vocabulary: number, longest: number): MurmurError {
-  return new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'data.context',
-    problem: `${context} is too long for this model with a vocabulary of ${vocabulary} tokens`,
-    hint: `set data.context to at most ${longest}`,
-  });
+  return configError(
+    'data.context',
+    `${context} is too long for this model with a vocabulary of ${vocabulary} tokens`,
+    `set data.context to at most ${longest}`,
+  );
 }

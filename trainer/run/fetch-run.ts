@@ -6,7 +6,7 @@ import type { Network } from '../../protocols/network.ts';
 import { fetchRunFile } from '../../protocols/run-files/run-files.ts';
 import { type VisitInit, visitSwarm } from '../../runner/keys/visit-swarm.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
@@ -72,6 +72,6 @@ function otherRun(peer: PeerName, areAllAsked: boolean): MurmurError {
   const problem = `peer ${peer} runs another manifest than the one that the invitation is for`;
   const hint = 'ask for a new invitation';
   return areAllAsked
-    ? new MurmurError({ code: 'CONFIG_INVALID', field: 'invitation', problem, hint })
+    ? configError('invitation', problem, hint)
     : new MurmurError({ code: 'STREAM_CLOSED', peer, problem });
 }

@@ -1,6 +1,6 @@
 import { realpath, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, relative, resolve, sep } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { dataSourceOf } from '../data/data-sources.ts';
 import { isDownloaded } from '../data/load.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
@@ -28,11 +28,12 @@ export async function withChosenData(fetched: Data, choices: DataChoices): Promi
   if (data.path === null && dataSourceOf(data.kind).files !== null) {
     const hint = 'pass --data with the path of your copy';
     if (fetched.path !== null || !isDownloaded(data))
-      throw invalid('--data', `the run trains on ${data.kind} files`, hint);
-    if (!choices.download) throw invalid('--data', `the run trains on ${data.kind}`, `${hint}, or allow --download`);
+      throw configError('--data', `the run trains on ${data.kind} files`, hint);
+    if (!choices.download)
+      throw configError('--data', `the run trains on ${data.kind}`, `${hint}, or allow --download`);
   }
   if (testPath !== undefined && choices.testData === undefined) {
-    throw invalid('--test-data', 'the run has a shared test set', 'pass --test-data with the path of your copy');
+    throw configError('--test-data', 'the run has a shared test set', 'pass --test-data with the path of your copy');
   }
   await requireTokenizerBesideData(data);
   return choices.testData === undefined ? data : { ...data, testPath: resolve(choices.testData) };
@@ -54,9 +55,5 @@ async function requireTokenizerBesideData({ tokens, path }: Data): Promise<void>
     break;
   }
   const problem = `the run reads the tokenizer ${tokens}, which is not in the folder of your data`;
-  throw invalid('--data', problem, 'put it there, or get the manifest and start with murmur peer');
-}
-
-function invalid(field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  throw configError('--data', problem, 'put it there, or get the manifest and start with murmur peer');
 }

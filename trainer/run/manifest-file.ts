@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { decodeText } from '../../src/support/decode-text.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
 import { formatList } from '../../src/support/format.ts';
 import { requireKnownParts, requirePrunable } from '../learner/check-manifest.ts';
 import { type Manifest, resolveManifestPaths } from '../manifest.ts';
@@ -30,7 +30,7 @@ export function parseManifest(file: string, text: string): Manifest {
   if (typeof version === 'number' && !READABLE_VERSIONS.includes(version)) {
     const problem = `${file} has format version ${version}, but this murmur reads versions ${formatList(READABLE_VERSIONS.map(String))}`;
     const hint = 'run murmur plan again, and install the same version on every machine';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint });
+    throw configError('--run', problem, hint);
   }
   const manifest = upgradeManifest(json, { name: file, hint: (field) => `correct ${field} in ${file}` });
   requireKnownParts(manifest);
@@ -67,5 +67,5 @@ async function readBounded(file: string): Promise<string> {
 
 function unusable(problem: string): MurmurError {
   const hint = 'pass the manifest.json that murmur plan wrote';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: '--run', problem, hint });
+  return configError('--run', problem, hint);
 }

@@ -16,7 +16,7 @@ import {
 import type { ProgressOutput } from '../../runner/local/progress-output.ts';
 import type { BackendName } from '../../src/config/backends.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { dataSourceOf } from '../data/data-sources.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { pathsOfShard } from '../learner/run-data.ts';
@@ -79,7 +79,7 @@ export async function prepareRun(planned: Manifest, key: Uint8Array, given: Peer
   const settings = { ...placed, ...(await claimJobPort(placed)) };
   const manifest = withLocalOverrides(planned, settings);
   if (settings.checkpointSeconds !== undefined && settings.state === undefined) {
-    throw invalid('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');
+    throw configError('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');
   }
   checkShards(settings, manifest);
   return {
@@ -147,7 +147,7 @@ function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): Place
   const { rank, size, localRank, firstHost } = launchedPlace(process.env);
   if (settings.shards === undefined && size !== null && size !== manifest.peers) {
     const problem = `the launcher started ${size} peers, but the manifest is for ${manifest.peers}`;
-    throw invalid('--run', problem, `start ${manifest.peers}, or plan the run with --peers ${size}`);
+    throw configError('--run', problem, `start ${manifest.peers}, or plan the run with --peers ${size}`);
   }
   const state = settings.state && (size === 1 ? settings.state : stateOfRank(settings.state, rank));
   const ranked = { ...settings, shards: settings.shards ?? [rank], state };
@@ -164,14 +164,15 @@ function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): Place
 function withLocalOverrides(manifest: Manifest, { data: path, backend, shards }: PeerSettings): Manifest {
   refuseEmptyPath('--data', path);
   if (path !== undefined && dataSourceOf(manifest.data.kind).files === null) {
-    throw invalid('--data', `the ${manifest.data.kind} data set is generated and has no files`, 'remove this option');
+    const problem = `the ${manifest.data.kind} data set is generated and has no files`;
+    throw configError('--data', problem, 'remove this option');
   }
   const { paths, ...data } = manifest.data;
   const local = { ...manifest, backend: backend ?? manifest.backend };
   if (path !== undefined) return { ...local, data: { ...data, path: resolve(path) } };
   if (paths === undefined) return local;
   if (shards?.length !== 1)
-    throw invalid('--shard', 'each peer of the run has its own data', 'pass one --shard, or --data');
+    throw configError('--shard', 'each peer of the run has its own data', 'pass one --shard, or --data');
   return { ...local, data: { ...data, paths: pathsOfShard(paths, manifest.peers, shards[0]!) } };
 }
 
@@ -179,17 +180,14 @@ function withLocalOverrides(manifest: Manifest, { data: path, backend, shards }:
 function checkShards({ shards = [], announce }: PeerSettings, manifest: Manifest): void {
   const unknown = shards.find((shard) => shard >= manifest.peers);
   if (unknown !== undefined) {
-    throw invalid(
+    throw configError(
       '--shard',
       `the run has shards 0 to ${manifest.peers - 1}, got ${unknown}`,
       'choose one in that range',
     );
   }
   if (shards.length > 1 && announce !== undefined) {
-    throw invalid('--announce', 'this option cannot be combined with several shards', 'start one process per shard');
+    const problem = 'this option cannot be combined with several shards';
+    throw configError('--announce', problem, 'start one process per shard');
   }
-}
-
-function invalid(field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }

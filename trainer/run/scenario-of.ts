@@ -1,5 +1,5 @@
 import type { Override } from '../../src/config/overrides.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { withDataPath } from '../resolver/data-defaults.ts';
 import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
 import { requireOwnExchange } from '../resolver/define-scenario.ts';
@@ -41,17 +41,12 @@ export async function scenarioWithEpochs(
   const definition = typeof source === 'string' ? await loadScenario(source) : source;
   if (typeof definition !== 'object' || definition === null) {
     const problem = `expected a definition, a built-in name or a script path, got ${String(definition)}`;
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'scenario',
-      problem,
-      hint: 'for example, pass "quickstart"',
-    });
+    throw configError('scenario', problem, 'for example, pass "quickstart"');
   }
   if ('command' in definition) {
     const problem = 'this needs a scenario of the built-in trainer';
     const hint = 'pass a scenario with a command to murmur run, murmur compare or murmur launch';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'command', problem, hint });
+    throw configError('command', problem, hint);
   }
   requireOwnExchange(definition);
   const changed = applyOverrides(definition, overrides);
@@ -60,7 +55,7 @@ export async function scenarioWithEpochs(
   // The scenario's own `processes` field is allowed, because it applies when the same scenario runs for real.
   if (given.processes !== undefined && scenario.mode === 'simulated') {
     const problem = 'a simulated run always uses one process';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: '--processes', problem, hint: 'remove this option' });
+    throw configError('--processes', problem, 'remove this option');
   }
   return scenario;
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 
 /** A compression goal: either a file size, or an allowed drop in score (a fraction of accuracy, or nats). */
 export type FileGoal = { readonly bytes: number } | { readonly loss: number };
@@ -17,5 +17,5 @@ export function fileGoal(text: string): FileGoal {
   if (loss > 0) return { loss };
   const hint = "use a value such as '50 kB' or '0.2 points'";
   const problem = `'${text}' is neither a file size nor an allowed drop in score`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'compression.goal', problem, hint });
+  throw configError('compression.goal', problem, hint);
 }

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import yauzl from 'yauzl';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk, LargeFile } from '../../../src/system/disk.ts';
-import { fileChunks, openExisting } from '../read-file.ts';
+import { fileChunks, openExisting, unreadable } from '../read-file.ts';
 import { readNpy, readNpyHeader } from './npy.ts';
 import { corrupt, elementBytes, isText, type NpyArray, type NpyHeader } from './npy-array.ts';
 
@@ -43,13 +43,7 @@ export async function openArrays(disk: Disk, path: string, name: string): Promis
   } catch (error) {
     if (error instanceof MurmurError || !(error instanceof Error)) throw error;
     const problem = `the archive cannot be unpacked (${error.message})`;
-    throw new MurmurError({
-      code: 'DATA_CORRUPT',
-      file: path,
-      field: 'zip',
-      problem,
-      hint: 'save it again with numpy.savez',
-    });
+    throw unreadable(path, 'zip', problem, 'save it again with numpy.savez');
   }
 }
 

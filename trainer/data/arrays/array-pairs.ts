@@ -1,7 +1,8 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import type { MurmurError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
+import { unreadable } from '../read-file.ts';
 import type { StoredArray } from './array-file.ts';
 import { type ArrayRole, arrayRole } from './array-names.ts';
 import { isText } from './npy-array.ts';
@@ -62,16 +63,17 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
   for (const { samples, targets } of test === null ? [train] : [train, test]) {
     if (samples.shape[0] === targets.shape[0]) continue;
     const problem = `${samples.name} has ${samples.shape[0]} samples, but ${targets.name} has ${targets.shape[0]}`;
-    throw corrupt(folder, problem, 'save exactly one target per sample');
+    throw unreadable(folder, 'arrays', problem, 'save exactly one target per sample');
   }
   for (const { samples, targets } of test === null ? [train] : [train, test]) {
     samples.validate();
     targets.validate();
-    if (isText(samples.type)) throw corrupt(folder, `${samples.name} holds strings`, 'save the samples as numbers');
+    if (isText(samples.type))
+      throw unreadable(folder, 'arrays', `${samples.name} holds strings`, 'save the samples as numbers');
     const outputs = targets.shape.slice(1).reduce((product, side) => product * side, 1);
     if (outputs <= MAX_TARGET_SIZE) continue;
     const problem = `${targets.name} has ${outputs} values for each sample, but the limit is ${MAX_TARGET_SIZE}`;
-    throw corrupt(folder, problem, 'save one class index for each sample, or fewer targets');
+    throw unreadable(folder, 'arrays', problem, 'save one class index for each sample, or fewer targets');
   }
   const used = new Set([train.samples, train.targets, test?.samples, test?.targets]);
   const left = arrays.filter(({ array }) => !used.has(array));
@@ -95,15 +97,11 @@ function refuseFurtherSamples(folder: string, { samples }: ArrayPair, left: read
   if (lost.length === 0) return;
   const others = formatList(lost.map(({ array }) => array.name));
   const problem = `only ${samples.name} would be read, but there are more labeled samples in ${others}`;
-  throw corrupt(folder, problem, 'concatenate the arrays, or save the file without the others');
+  throw unreadable(folder, 'arrays', problem, 'concatenate the arrays, or save the file without the others');
 }
 
 function unknown(folder: string, arrays: readonly StoredArray[]): MurmurError {
   const found = arrays.map(({ name, shape }) => `${name} [${shape.join(', ')}]`).slice(0, 8);
   const problem = `cannot identify the samples and targets by name (found ${found.join(', ') || 'no arrays'})`;
-  return corrupt(folder, problem, 'name the arrays x_train, y_train, x_test and y_test, or x and y');
-}
-
-function corrupt(file: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field: 'arrays', problem, hint });
+  return unreadable(folder, 'arrays', problem, 'name the arrays x_train, y_train, x_test and y_test, or x and y');
 }

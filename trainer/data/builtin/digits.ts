@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import { type Random, seededRandom } from '../../../src/support/random.ts';
 import type { DataSource } from '../data-source.ts';
 import { classificationFields, type Dataset, type Split } from '../dataset.ts';
@@ -53,12 +53,7 @@ class DigitSplit implements Split {
 
   constructor(name: 'train' | 'test', count: number, random: Random) {
     if (!Number.isInteger(count) || count < 1 || count > MAX_DIGITS) {
-      throw new MurmurError({
-        code: 'CONFIG_INVALID',
-        field: `data.${name}`,
-        problem: `cannot generate ${count} samples`,
-        hint: `use an integer from 1 to ${MAX_DIGITS}`,
-      });
+      throw configError(`data.${name}`, `cannot generate ${count} samples`, `use an integer from 1 to ${MAX_DIGITS}`);
     }
     this.count = count;
     this.#random = random.fork(name);

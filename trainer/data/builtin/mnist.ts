@@ -1,8 +1,8 @@
-import { MurmurError } from '../../../src/support/errors.ts';
 import type { PublishedFile } from '../../../src/system/download.ts';
 import { type DataSource, privateDataOptions, type SampleCounts } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';
 import { pixelDataset } from '../images/pixel-dataset.ts';
+import { unreadable } from '../read-file.ts';
 import { downloadFiles } from './download.ts';
 import type { IdxArray } from './idx.ts';
 import { type IdxArrays, idxFiles, joinIdx, readIdxFiles } from './idx-files.ts';
@@ -75,5 +75,5 @@ function requireDigits({ file, bytes }: IdxArray): void {
     `the value is ${bytes[unknown]}, but MNIST's highest class is ${CLASSES - 1} ` +
     `(this file's labels range from ${lowest} to ${highest})`;
   const hint = 'set data.kind=idx, which supports any number of classes';
-  throw new MurmurError({ code: 'DATA_CORRUPT', file, field: `label ${unknown}`, problem, hint });
+  throw unreadable(file, `label ${unknown}`, problem, hint);
 }

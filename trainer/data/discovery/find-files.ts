@@ -156,7 +156,7 @@ async function locate(
   }
   if (found.length > 0 && !tree.whole) {
     const problem = `${place} has too many files to search`;
-    throw invalid(search, problem, `give the path of the data set's own folder, such as ${found[0]!.folder}`);
+    throw configError(search.field, problem, `give the path of the data set's own folder, such as ${found[0]!.folder}`);
   }
   if (found.length > 0) return onlyOne(found, place, search);
   const joined = joinShards(files.filter(isWanted));
@@ -351,11 +351,15 @@ function onlyOne(found: readonly FoundSet[], place: string, search: Search): Fou
     const hint = hasFolders
       ? `give the path of one data set's folder, such as ${found[0]!.folder}`
       : 'move the shards of one data set to a separate folder';
-    throw invalid(search, problem, hint);
+    throw configError(search.field, problem, hint);
   }
   const isTable = found.every(({ sources }) => sources[0]!.files === tableFiles);
   const joining = isTable ? '; if they are parts of one table, name them train-1, train-2 and so on in one folder' : '';
-  throw invalid(search, problem, `select one by giving the path of one of its files, such as ${example}${joining}`);
+  throw configError(
+    search.field,
+    problem,
+    `select one by giving the path of one of its files, such as ${example}${joining}`,
+  );
 }
 
 /** Returns the most specific error for a folder that has no complete data set of the requested kinds. */
@@ -406,8 +410,4 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
   // If the folder is empty, name one of the expected files.
   const [name] = forms.length === 1 && files.length === 0 ? Object.values(forms[0]!.needed) : [''];
   return failure(join(place, name!), hint);
-}
-
-function invalid({ field }: Search, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }

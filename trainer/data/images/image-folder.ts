@@ -1,9 +1,10 @@
 import { extname, join, sep } from 'node:path';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, MurmurError } from '../../../src/support/errors.ts';
 import type { Disk, FolderEntry } from '../../../src/system/disk.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
 import { requireNoBrokenLinks } from '../discovery/linked-files.ts';
 import { isSystemName } from '../discovery/system-files.ts';
+import { unreadable } from '../read-file.ts';
 import { detectFormat } from './detect-format.ts';
 import { isImageName, isSupportedFormat, isSupportedImageName, SUPPORTED_FORMATS } from './image-formats.ts';
 import { type ImageFile, inOrder, MAX_FILES } from './image-order.ts';
@@ -183,13 +184,7 @@ class Lister {
     const [file, format] = [...this.unsupported].find(([file]) => file.startsWith(join(path, sep))) ?? [];
     if (file !== undefined) {
       const hint = `convert the images to ${SUPPORTED_FORMATS}`;
-      throw new MurmurError({
-        code: 'DATA_CORRUPT',
-        file,
-        field: 'format',
-        problem: `${format} is not supported`,
-        hint,
-      });
+      throw unreadable(file, 'format', `${format} is not supported`, hint);
     }
     throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: HINT });
   }
@@ -235,7 +230,7 @@ class Lister {
     this.#left -= entries.length;
     if (this.#left < 0) {
       const problem = `the data set has more than ${MAX_FILES} files (the limit was reached in ${path})`;
-      throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.path', problem, hint: 'use a smaller folder' });
+      throw configError('data.path', problem, 'use a smaller folder');
     }
     const visible = entries.filter(({ name }) => {
       if (isSystemName(name)) this.#skipped.add('hidden files', name);

@@ -1,5 +1,5 @@
 import { basename, dirname, isAbsolute, join, relative } from 'node:path';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { isObject, type RecordColumn, type RecordFile } from '../records/records.ts';
@@ -267,7 +267,7 @@ async function loadImages(rows: readonly ImageRow[], column: string): Promise<vo
       if (bytes > MAX_EMBEDDED_BYTES) {
         const problem = `the images up to ${table.path} take more than ${MAX_EMBEDDED_BYTES / 2 ** 30} GiB of memory`;
         const hint = 'set data.train and data.test to use fewer images, or save the images in one folder per class';
-        throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.train', problem, hint });
+        throw configError('data.train', problem, hint);
       }
       return rows[next]?.table === table;
     });
@@ -295,5 +295,5 @@ export function sourceOf(cell: unknown, table: string): Partial<ImageFile> {
 
 function invalidLabels(problem: string): MurmurError {
   const hint = 'set it to a column that holds one class per image';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint });
+  return configError('data.target', problem, hint);
 }

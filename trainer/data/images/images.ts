@@ -1,4 +1,3 @@
-import { MurmurError } from '../../../src/support/errors.ts';
 import { requireSmallLosses } from '../data-loss.ts';
 import {
   type DataFields,
@@ -10,6 +9,7 @@ import {
 } from '../data-source.ts';
 import { classificationFields, type Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
+import { unreadable } from '../read-file.ts';
 import type { Reference } from '../reference.ts';
 import { evenSample } from '../sampling/even-sample.ts';
 import { holdoutSplit } from '../sampling/holdout.ts';
@@ -63,7 +63,7 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
   const splits = withTest(listed, context);
   if (splits.train.length === 0 || splits.test.length === 0) {
     requireSmallLosses(folder, imageLosses(listed.lost, listed.lost.length + listed.train.length));
-    throw corrupt(folder, 'there are too few images for a training and a test split', 'add more images');
+    throw unreadable(folder, 'images', 'there are too few images for a training and a test split', 'add more images');
   }
   const [train, test] = (['train', 'test'] as const).map((name) =>
     select(splits[name], usedSamples(name, fields[name], splits[name].length, folder)),
@@ -179,8 +179,4 @@ type ImageSides = readonly [number, number, number];
 function savedShape(reference: Reference | null): ImageSides | null {
   const input = reference?.field === 'start' || reference?.hasSavedInputs ? reference.preparation.input : null;
   return input?.kind === 'images' ? input.shape : null;
-}
-
-function corrupt(file: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field: 'images', problem, hint });
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import type { RecordColumn, RecordFile } from '../records/records.ts';
 
 /** Common names of the label column, in order of preference. */
@@ -31,7 +31,7 @@ export function noLabelColumn(file: RecordFile, target: string | undefined): Mur
       ? `cannot determine which column of ${file.path} holds the labels`
       : `${file.path} has no column ${target} with one class per image`;
   const hint = columns.length > 0 ? `set it to one of: ${namesOf(columns)}` : 'add a column with one class per image';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint });
+  return configError('data.target', problem, hint);
 }
 
 function scalarColumns({ columns }: RecordFile): RecordColumn[] {

@@ -1,4 +1,4 @@
-import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { configError, isFailure } from '../../../src/support/errors.ts';
 import type { SourceContext } from '../data-source.ts';
 import { findRecordSplits } from '../discovery/find-files.ts';
 import { folderTree } from '../discovery/folder-tree.ts';
@@ -25,7 +25,7 @@ export async function listImages(where: Place, target: string | undefined): Prom
     const listed = await listImageFolder(disk, (await findFiles()).folder);
     if (target === undefined) return listed;
     const problem = `a target column does not apply, because the classes of ${place} come from its folder names`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'remove it' });
+    throw configError('data.target', problem, 'remove it');
   }
   if (hasFiles && target === undefined && findLabelColumn(table.first, target) === null) {
     const listed = await classFolders(where);

@@ -1,5 +1,5 @@
 import { divide } from '../../../src/kernels/elementwise.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { unreadable } from '../read-file.ts';
 
 const WHITE = 255;
 /**
@@ -25,7 +25,7 @@ export function whiteLevel(train: SplitPixels, test: SplitPixels): number {
   const white = whiteOf(train);
   if (whiteOf(test) === white) return white;
   const problem = `the values use a different range than those in ${train.file}`;
-  throw corrupt(test.file, problem, 'use training and test files from the same data set');
+  throw unreadable(test.file, 'pixels', problem, 'use training and test files from the same data set');
 }
 
 function whiteOf({ file, pixels }: SplitPixels): number {
@@ -38,13 +38,10 @@ function whiteOf({ file, pixels }: SplitPixels): number {
     }
   }
   if (brightest === 1) return 1;
-  if (brightest === 0) throw corrupt(file, 'every pixel is 0', `save the images with values from 0 to ${WHITE}`);
+  if (brightest === 0)
+    throw unreadable(file, 'pixels', 'every pixel is 0', `save the images with values from 0 to ${WHITE}`);
   const hint = `multiply them by ${WHITE} / ${brightest} and round`;
-  throw corrupt(file, `the values range from 0 to ${brightest} instead of 0 to ${WHITE}`, hint);
-}
-
-function corrupt(file: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field: 'pixels', problem, hint });
+  throw unreadable(file, 'pixels', `the values range from 0 to ${brightest} instead of 0 to ${WHITE}`, hint);
 }
 
 /** Copies `count` bytes from `bytes[from]` to `into[offset]`, scaling them from [0, `white`] to [0, 1]. */

@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import type { ReadableBytes } from '../../../src/support/spool.ts';
 import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { FileSpool } from '../../../src/system/file-spool.ts';
@@ -38,7 +38,7 @@ export async function documentField(file: RecordFile, wanted: string | undefined
     strings.length > 0
       ? `set data.target to the field to train on, such as ${strings[0]}, or combine fields into one called "text"`
       : 'save each document as a string in a field called "text", or set data.kind=table';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint });
+  throw configError('data.target', problem, hint);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import { mixedBits, type Random } from '../../../src/support/random.ts';
 import { type Dataset, type Minibatch, readTargets, sampleSize } from '../dataset.ts';
 
@@ -28,12 +28,7 @@ export class Minibatches {
    */
   constructor(source: Source, shard: Uint32Array, batch: number, random: Random) {
     if (shard.length === 0) {
-      throw new MurmurError({
-        code: 'CONFIG_INVALID',
-        field: 'data.train',
-        problem: 'this peer has no training samples',
-        hint: 'use more samples or fewer peers',
-      });
+      throw configError('data.train', 'this peer has no training samples', 'use more samples or fewer peers');
     }
     this.#source = source;
     this.#sampleSize = sampleSize(source);

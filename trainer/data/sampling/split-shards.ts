@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import type { Random } from '../../../src/support/random.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { countsByPeer, type UnequalSplit } from './unequal-shards.ts';
@@ -32,12 +32,11 @@ export interface Sharding extends UnequalSplit {
 export function shardIndices({ count, labels, isText }: Shardable, sharding: Sharding): Uint32Array {
   const { peers, labelsPerPeer, dirichlet, sizes } = sharding;
   if (count < peers) {
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'data.train',
-      problem: `${count} samples are too few for ${peers} peers`,
-      hint: 'use at least one sample per peer',
-    });
+    throw configError(
+      'data.train',
+      `${count} samples are too few for ${peers} peers`,
+      'use at least one sample per peer',
+    );
   }
   const random = sharding.random.fork('shards');
   if (dirichlet !== undefined) {
@@ -117,12 +116,11 @@ export function shardOf({ train, outputShape }: ShardableData, sharding: Shardin
 
 function requireLabels(labels: Int32Array | null, field: string): Int32Array {
   if (labels !== null) return labels;
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
+  throw configError(
     field,
-    problem: 'this option needs classification data, with one class per sample',
-    hint: 'remove it to split the samples evenly among the peers',
-  });
+    'this option needs classification data, with one class per sample',
+    'remove it to split the samples evenly among the peers',
+  );
 }
 
 function splitUnequally(groups: readonly Uint32Array[], sharding: Sharding, random: Random): Uint32Array {

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 
 /** The schema of `data.columns`, which overrides the inferred column types. */
 export const columnTypesSchema = z.record(
@@ -62,7 +62,7 @@ export function resolveColumnTypes(names: readonly string[], types: ColumnTypes 
 export function unknownColumn(field: string, name: string, names: readonly string[]): MurmurError {
   const shown = names.slice(0, MAX_NAMES_SHOWN).join(', ') + (names.length > MAX_NAMES_SHOWN ? ', ...' : '');
   const problem = `there is no column ${JSON.stringify(name)}`;
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint: `use one of ${shown}` });
+  return configError(field, problem, `use one of ${shown}`);
 }
 
 function nameKey(name: string): string {

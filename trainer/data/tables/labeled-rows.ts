@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { type DataFields, type SourceContext, usedSamples } from '../data-source.ts';
 import { missingShardsNote } from '../records/shards.ts';
@@ -88,7 +88,7 @@ function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, 
   if (imageColumns.length === 0 || (target !== undefined && names.length > 1)) return;
   const problem = `the kind is table, but the column ${imageColumns[0]} of ${path} holds images`;
   const hint = 'set data.kind=images, or set data.target to train on the other columns only';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.kind', problem, hint });
+  throw configError('data.kind', problem, hint);
 }
 
 function targetOf(rows: TableRows, fields: DataFields): { index: number; note: string[] } {
@@ -124,10 +124,9 @@ async function readTest(
 
 function tooFew(part: 'train' | 'test', file: string, name: string): MurmurError {
   const problem = `${file} has no ${part === 'train' ? 'training' : 'test'} rows with a value for the target ${name}`;
-  return new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: `data.${part}`,
+  return configError(
+    `data.${part}`,
     problem,
-    hint: 'use a file with more labeled rows, or choose another column with data.target',
-  });
+    'use a file with more labeled rows, or choose another column with data.target',
+  );
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import type { DataLoss } from '../data-loss.ts';
 import { unreadable } from '../read-file.ts';
 import { type CellFormat, isMissing, isMissingNumber } from './cells.ts';
@@ -264,7 +264,7 @@ function categoriesOf(
 function tooManyDates(name: string): MurmurError {
   const problem = `${quoted(name)} cannot be a category because it has too many distinct dates`;
   const hint = 'remove its entry to read it as dates, or group its values';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: 'data.columns', problem, hint });
+  return configError('data.columns', problem, hint);
 }
 
 /** Whether a column holds comments among placeholders or among a common answer. */

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import { formatList, formatQuantity } from '../../../src/support/format.ts';
 import { type DataLoss, requireSmallLosses } from '../data-loss.ts';
 import { isMissingNumber } from './cells.ts';
@@ -35,5 +35,5 @@ export function requireAllClasses({ table, column, rows, targets }: FilePart, ta
   const classes = `${lost.length === 1 ? 'class' : 'classes'} ${formatList(lost.map((text) => quoted(text)))}`;
   const problem = `a sample of ${formatQuantity(rows.length, 'row')} from ${table.file} would lose the ${classes}`;
   const hint = 'raise data.train, or set it to null to use all rows';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.train', problem, hint });
+  throw configError('data.train', problem, hint);
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
@@ -113,7 +113,7 @@ function sharedColumns(train: LabeledRows, { columns }: TablePreparation, refere
   for (const each of columns) inputs.set(find(each.name), [...(inputs.get(find(each.name)) ?? []), each]);
   if (inputs.has(target)) {
     const problem = `${quoted(target.name)} is an input of ${describeReference(reference)}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'choose another column' });
+    throw configError('data.target', problem, 'choose another column');
   }
   const summaries = table.columns.flatMap((column): ColumnSummary[] => {
     if (column === target) return [];
@@ -143,7 +143,7 @@ function requireNoLostCategories(site: LabeledRows, shared: readonly ColumnSumma
     if (!hasCategories(column, site.rows)) continue;
     const problem = `${quoted(name)} has categories in ${site.table.file}, but too few of them repeat in the shared file in data.testPath`;
     const hint = 'set the column to "category" to use it, or else to "drop"';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.columns', problem, hint });
+    throw configError('data.columns', problem, hint);
   }
 }
 

@@ -1,11 +1,12 @@
 import { basename, dirname, extname, join } from 'node:path';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { type DataLoss, lossMessages } from '../data-loss.ts';
 import { findRecordSplits, type RecordSplits } from '../discovery/find-files.ts';
 import { type FolderTree, type FoundFile, folderTree } from '../discovery/folder-tree.ts';
 import { LINKED, linkedFiles, requireNoBrokenLinks } from '../discovery/linked-files.ts';
 import { unsupportedFormatHint } from '../discovery/unsupported-formats.ts';
+import { unreadable } from '../read-file.ts';
 import { openRecords, openRecordsAt, RECORDS_NAME } from '../records/open-records.ts';
 import { missingShardsNote } from '../records/shards.ts';
 import { documentField, readCorpus } from '../records/text-corpus.ts';
@@ -54,13 +55,7 @@ export async function locateText(disk: Disk, place: string, field: string, textF
     if (!file.isText()) {
       const problem = 'the file holds binary data, not text';
       const hint = unsupportedFormatHint([{ folder: { path: dirname(place), parent: null }, name: basename(place) }]);
-      throw new MurmurError({
-        code: 'DATA_CORRUPT',
-        file: place,
-        field: 'content',
-        problem,
-        hint: hint ?? 'give the path of a text file, or of a folder of text files',
-      });
+      throw unreadable(place, 'content', problem, hint ?? 'give the path of a text file, or of a folder of text files');
     }
     return { train: [file], heldOut: null, notes: [], losses: [], heldOutLosses: [] };
   }
@@ -133,7 +128,7 @@ async function linkedTextLoss(disk: Disk, tree: FolderTree, { train, heldOut }: 
 function requireNoField(place: string, textField: string | undefined): void {
   if (textField === undefined) return;
   const problem = `a text field only applies to Parquet or JSON records, but ${place} is plain text`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'remove data.target' });
+  throw configError('data.target', problem, 'remove data.target');
 }
 
 /**
@@ -161,7 +156,7 @@ async function wholeTreeOf(disk: Disk, place: string, field: string): Promise<Fo
   if (tree !== null && !tree.whole) {
     const problem = `${place} has too many files to search`;
     const hint = 'concatenate them into one file: find FOLDER -type f -exec cat {} + > text.txt';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+    throw configError(field, problem, hint);
   }
   // Any subfolder may hold text.
   if (tree !== null && tree.errors.length > 0) throw tree.errors[0];

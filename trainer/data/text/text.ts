@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from 'node:path';
 import { decodeText } from '../../../src/support/decode-text.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, MurmurError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import type { PublishedFile } from '../../../src/system/download.ts';
@@ -80,7 +80,7 @@ async function openText(fields: DataFields, { place, disk, reference, holdsOut }
   if (fields.shards === 'own' && requested === 'characters' && saved === null) {
     const problem = 'with private text, each peer would build a different character vocabulary';
     const hint = 'set data.tokens to "bytes", or to a tokenizer.json that every peer has';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
+    throw configError('data.tokens', problem, hint);
   }
   const isSimple = saved === null ? requested === 'characters' || requested === 'bytes' : saved.kind !== 'tokenizer';
   const maxBytes = isSimple ? MAX_IN_MEMORY_BYTES : MAX_TOKENIZED_BYTES;
@@ -157,7 +157,7 @@ async function readTokenizer(path: string, place: string, disk: Disk): Promise<s
   } catch {
     const problem = `${path} is not valid JSON`;
     const hint = "use a tokenizer.json that was saved by Hugging Face's tokenizers library";
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint });
+    throw configError('data.tokens', problem, hint);
   }
 }
 
@@ -171,7 +171,7 @@ async function savedTokens(
   if (found.kind !== 'characters' || saved.kind !== 'characters') {
     if (JSON.stringify(found) === JSON.stringify(saved)) return saved;
     const problem = `${requested} is not the tokenizer of the model in start`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.tokens', problem, hint: 'remove it' });
+    throw configError('data.tokens', problem, 'remove it');
   }
   const known = new Set(saved.characters);
   const added = [...found.characters].filter((character) => !known.has(character) && character !== UNKNOWN);
@@ -183,5 +183,5 @@ async function savedTokens(
   const listed = formatList(added.map((character) => JSON.stringify(character)));
   const problem = `${place} has characters that are not in the saved model's vocabulary: ${listed}`;
   const hint = 'set newHead=true to add them to it, or remove them from the text';
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
+  throw configError('start', problem, hint);
 }

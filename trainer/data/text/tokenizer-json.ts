@@ -1,5 +1,5 @@
 import { Tokenizer as HubTokenizer } from '@huggingface/tokenizers';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import type { Tokenizer } from './tokenizer.ts';
 import { correctTokenizer } from './tokenizer-corrections.ts';
 
@@ -46,12 +46,11 @@ function encode(tokenizer: HubTokenizer, text: string): number[] {
   const missing = ids.findIndex((id: unknown) => typeof id !== 'number');
   if (missing < 0) return ids;
   const token = JSON.stringify(tokens[missing]?.slice(0, 40));
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'data.tokens',
-    problem: `the text needs the token ${token}, which is not in the vocabulary of the tokenizer.json`,
-    hint: 'save the tokenizer with an unknown token (unk_token) that is in its vocabulary',
-  });
+  throw configError(
+    'data.tokens',
+    `the text needs the token ${token}, which is not in the vocabulary of the tokenizer.json`,
+    'save the tokenizer with an unknown token (unk_token) that is in its vocabulary',
+  );
 }
 
 function read(json: string): HubTokenizer {
@@ -62,11 +61,10 @@ function read(json: string): HubTokenizer {
     tokenizer.encode('a b');
     return tokenizer;
   } catch (error) {
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: 'data.tokens',
-      problem: `the tokenizer.json cannot be used (${error instanceof Error ? error.message : error})`,
-      hint: `use "characters", "bytes" or a file that was saved by Hugging Face's tokenizers library`,
-    });
+    throw configError(
+      'data.tokens',
+      `the tokenizer.json cannot be used (${error instanceof Error ? error.message : error})`,
+      `use "characters", "bytes" or a file that was saved by Hugging Face's tokenizers library`,
+    );
   }
 }

@@ -1,6 +1,7 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import { type SampleCounts, usedSamples } from '../data-source.ts';
 import type { Split } from '../dataset.ts';
+import { unreadable } from '../read-file.ts';
 import { evenSample } from '../sampling/even-sample.ts';
 import type { LongPassage, Passage } from './passage.ts';
 import type { Tokenizer } from './tokenizer.ts';
@@ -131,7 +132,7 @@ function windowAt(text: LongPassage, start: number, bytesPerToken: number, optio
   }
   const problem = `the next megabyte of text has fewer than ${count} tokens`;
   const hint = 'remove that part of the text';
-  throw new MurmurError({ code: 'DATA_CORRUPT', file: place, field: `byte ${from}`, problem, hint });
+  throw unreadable(place, `byte ${from}`, problem, hint);
 }
 
 /** Trims the partial words at both ends. The leading space is kept, because tokenizers attach it to the next word. */
@@ -141,10 +142,9 @@ function wholeWords(text: string): string {
 }
 
 function tooShort(tokens: number, context: number, place: string): MurmurError {
-  return new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: 'data.context',
-    problem: `one sample needs ${context + 1} tokens, but a split of ${place} has only ${tokens}`,
-    hint: 'use more text, or a smaller context',
-  });
+  return configError(
+    'data.context',
+    `one sample needs ${context + 1} tokens, but a split of ${place} has only ${tokens}`,
+    'use more text, or a smaller context',
+  );
 }

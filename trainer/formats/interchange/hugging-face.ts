@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path';
 import * as z from 'zod';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_PARAMETERS } from '../../models/model-spec.ts';
 
@@ -40,12 +40,11 @@ export async function refuseHuggingFaceModel(disk: Disk, path: string, field: 'm
       : '';
   const sources =
     field === 'start' ? 'start from random weights, a .mur file' : 'use a built-in model, one defined in the scenario';
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
+  throw configError(
     field,
-    problem: `${path} is a Hugging Face model${kind}; Murmuration does not read such models${size}`,
-    hint: `${sources} or a TensorFlow.js model.json`,
-  });
+    `${path} is a Hugging Face model${kind}; Murmuration does not read such models${size}`,
+    `${sources} or a TensorFlow.js model.json`,
+  );
 }
 
 async function findModel(

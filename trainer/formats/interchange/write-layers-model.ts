@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import { modelSpecOf, type Topology } from '../../models/model-spec.ts';
 
 /** The name of the weights file that `model.json` refers to. */
@@ -37,5 +37,5 @@ export function layersModelJson(topology: Topology, userDefinedMetadata: object)
 
 function unsupported(problem: string): MurmurError {
   const hint = 'use --to safetensors, which supports every layer';
-  return new MurmurError({ code: 'CONFIG_INVALID', field: '--to tfjs', problem: `TensorFlow.js ${problem}`, hint });
+  return configError('--to tfjs', `TensorFlow.js ${problem}`, hint);
 }
