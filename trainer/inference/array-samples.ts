@@ -7,6 +7,7 @@ import type { NpyArray } from '../data/arrays/npy-array.ts';
 import { type NumbersPreparation, writeNumbers } from '../data/arrays/numbers-preparation.ts';
 import { unreadable } from '../data/read-file.ts';
 import type { Usage } from '../formats/mur/usage.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import { arrayWarnings } from './array-warnings.ts';
 import type { InputSamples } from './samples.ts';
 
@@ -31,23 +32,28 @@ export async function arraySamples(
   disk: Disk,
 ): Promise<InputSamples> {
   const { samples, targets, notes } = await openSampleArray(path, disk, input.shape);
-  const size = sizeOf(input.shape);
   const { shape, values } = samples;
-  if (sizeOf(shape.slice(1)) !== size) {
+  if (elementCount(shape.slice(1)) !== elementCount(input.shape)) {
     const given = shape.length > 1 ? `has shape ${shape.slice(1).join(' x ')}` : 'is a scalar';
     const problem = `each sample ${given}, but the model expects ${input.shape.join(' x ')}`;
     throw unreadable(path, 'samples', problem, 'pass an array whose first dimension is the batch dimension');
   }
+  return { ...samplesOfNumbers(path, values as ArrayLike<number>, input), right: arrayTargets(targets, usage), notes };
+}
+
+/** Returns samples without targets from their concatenated values. Warnings name them by `source`. */
+export function samplesOfNumbers(source: string, values: ArrayLike<number>, input: NumbersPreparation): InputSamples {
+  const size = elementCount(input.shape);
   return {
-    count: shape[0]!,
+    count: values.length / size,
     name: (index) => `${index + 1}`,
     read(index, into, offset) {
-      writeNumbers(values as ArrayLike<number>, index * size, input, into, offset);
+      writeNumbers(values, index * size, input, into, offset);
       return true;
     },
-    right: arrayTargets(targets, usage),
-    notes,
-    warnings: arrayWarnings(path, values as ArrayLike<number>, input),
+    right: () => null,
+    notes: [],
+    warnings: arrayWarnings(source, values, input),
   };
 }
 
@@ -60,13 +66,12 @@ export async function openSampleArray(path: string, disk: Disk, sampleShape: rea
   const samples = all.filter(({ role }) => all.length === 1 || role.holds !== 'targets');
   const [chosen] = PARTS.flatMap((part) => samples.filter(({ role }) => role.part === part));
   if (chosen === undefined) throw unreadable(path, 'arrays', 'the file has no samples', 'save them with numpy.save');
-  const read = async ({ array }: { readonly array: StoredArray }) => array.read();
-  const found = await read(chosen);
+  const found = await chosen.array.read();
   if (typeof found.values[0] === 'string') {
     throw unreadable(path, chosen.array.name, 'the array contains strings', 'pass a numeric array');
   }
   const { shape } = found;
-  const isSingle = shape[0] !== 1 && sizeOf(shape) === sizeOf(sampleShape);
+  const isSingle = shape[0] !== 1 && elementCount(shape) === elementCount(sampleShape);
   const inFile = all.find(({ role }) => role.holds === 'targets' && role.part === chosen.role.part);
   const targets = inFile === chosen ? null : (inFile?.array ?? (await targetsBeside(path, disk)));
   const count = isSingle ? 1 : shape[0];
@@ -74,7 +79,7 @@ export async function openSampleArray(path: string, disk: Disk, sampleShape: rea
   const others = samples.filter((each) => each !== chosen).map(({ array }) => array.name);
   return {
     samples: isSingle ? { ...found, shape: [1, ...shape] } : found,
-    targets: matches ? await read({ array: targets }) : null,
+    targets: matches ? await targets.read() : null,
     notes: [
       ...(others.length > 0 ? [`${path}: using ${chosen.array.name} and ignoring ${others.join(', ')}`] : []),
       ...(targets === null || matches
@@ -109,13 +114,9 @@ function stemOf(path: string): string {
 export function arrayTargets(targets: NpyArray | null, usage: Usage): InputSamples['right'] {
   const isClass = usage.task === 'classification';
   const { size, read } = targetsAsIn(usage);
-  if (targets === null || (!isClass && sizeOf(targets.shape.slice(1)) !== size)) return () => null;
+  if (targets === null || (!isClass && elementCount(targets.shape.slice(1)) !== size)) return () => null;
   return (index) => {
     const right = Array.from({ length: size }, (_, place) => read(targets, index, place));
     return (isClass && right[0]! < 0) || !right.every(Number.isFinite) ? null : right;
   };
-}
-
-function sizeOf(shape: readonly number[]): number {
-  return shape.reduce((product, side) => product * side, 1);
 }

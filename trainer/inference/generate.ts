@@ -3,8 +3,9 @@ import { type Random, seededRandom } from '../../src/support/random.ts';
 import type { Tokenizer } from '../data/text/tokenizer.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
-import type { OpenCompute } from './predict-samples.ts';
+import type { LoadedModel, OpenCompute } from './predict-samples.ts';
 
 export interface GenerationSettings {
   /** The text to continue. An empty prompt is treated as a newline. */
@@ -31,21 +32,14 @@ export async function* generateText(
   openCompute: OpenCompute,
 ): AsyncGenerator<string> {
   const { topology } = container.model;
-  const { tokenizer, context } = languageOf(container);
+  const tokenizer = tokenizerOfModel(container);
   const tokens = readPrompt(prompt, tokenizer);
   yield prompt;
   const parameters = parametersOf(container);
   const compute = await openCompute(topology);
   const random = seededRandom(seed).fork('text');
-  // The model is causal, so the zero padding after the last token does not affect its logits.
-  const next = async () => {
-    const seen = tokens.slice(-context);
-    const inputs = new Float32Array(context);
-    inputs.set(seen);
-    const outputs = await compute.outputs(parameters, { count: 1, inputs });
-    const end = tokenizer.vocabulary * seen.length;
-    return sampleToken(outputs.subarray(end - tokenizer.vocabulary, end), temperature, random);
-  };
+  const model = { compute, parameters, ...modelSpecOf(topology) };
+  const next = async () => sampleToken(await nextLogits(model, tokens), temperature, random);
   try {
     yield* decodeStream(tokenizer, tokens, length, next);
   } finally {
@@ -53,7 +47,7 @@ export async function* generateText(
   }
 }
 
-function languageOf({ model, usage }: Container): { tokenizer: Tokenizer; context: number } {
+function tokenizerOfModel({ model, usage }: Container): Tokenizer {
   const refusal = (problem: string) => {
     const hint = 'use a model that was trained with data.kind=text';
     return new MurmurError({ code: 'FILE_INVALID', file: model.name, field: 'model', problem, hint });
@@ -63,7 +57,7 @@ function languageOf({ model, usage }: Container): { tokenizer: Tokenizer; contex
   const tokenizer = tokenizerOf(input.tokens);
   const { inputShape, outputShape } = modelSpecOf(model.topology);
   const [context] = inputShape as [number];
-  if (outputShape.join() === [context, tokenizer.vocabulary].join()) return { tokenizer, context };
+  if (outputShape.join() === [context, tokenizer.vocabulary].join()) return tokenizer;
   throw refusal(
     `the output shape is ${outputShape.join(' x ')}, but the vocabulary has ${tokenizer.vocabulary} tokens`,
   );
@@ -114,4 +108,16 @@ export function sampleToken(outputs: Float32Array, temperature: number, random: 
   const token = weights.findIndex((weight) => (left -= weight) < 0);
   // Rounding can leave a small remainder, in which case no token was chosen.
   return token === -1 ? outputs.indexOf(highest) : token;
+}
+
+/** Returns the logits of the token that follows `tokens`. */
+export async function nextLogits(model: LoadedModel, tokens: readonly number[]): Promise<Float32Array> {
+  const [context, vocabulary] = model.outputShape as [number, number];
+  const seen = tokens.slice(-context);
+  const inputs = new Float32Array(elementCount(model.inputShape));
+  inputs.set(seen);
+  const outputs = await model.compute.outputs(model.parameters, { count: 1, inputs });
+  // The model is causal, so the zero padding after the last token does not affect its logits.
+  const end = vocabulary * Math.max(1, seen.length);
+  return outputs.subarray(end - vocabulary, end);
 }

@@ -1,14 +1,11 @@
 import type { Disk } from '../../src/system/disk.ts';
 import { findImageColumn, openImageTable } from '../data/images/image-metadata.ts';
-import { distinctNames, sourceOf } from '../data/images/image-records.ts';
+import { distinctNames, MAX_EMBEDDED_BYTES, sourceOf } from '../data/images/image-records.ts';
 import { findLabelColumn } from '../data/images/label-column.ts';
 import { unreadable } from '../data/read-file.ts';
 import type { RecordColumn } from '../data/records/records.ts';
 import { isIdName } from '../data/tables/row-index.ts';
 import type { ImageList, ImageLocation } from './image-samples.ts';
-
-/** The memory limit for embedded images, which stay in memory as they do in training. */
-const MAX_EMBEDDED_BYTES = 2 ** 32;
 
 /** Lists the images in a table with an image column, in row order. Returns null if the table has no such column. */
 export async function imageRows(files: readonly string[], disk: Disk): Promise<ImageList | null> {

@@ -1,18 +1,16 @@
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
-import { writeNumbers } from '../data/arrays/numbers-preparation.ts';
+import type { NumbersPreparation } from '../data/arrays/numbers-preparation.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { elementCount } from '../models/layers/layer.ts';
-import { arrayWarnings } from './array-warnings.ts';
+import { samplesOfNumbers } from './array-samples.ts';
 import { type ImageLocation, imageSamples } from './image-samples.ts';
 import type { InputSamples } from './samples.ts';
 import { rowSamples } from './table-samples.ts';
 
 /** Samples that a program passes in memory instead of in a file. They have not been validated yet. */
 export type MemorySamples = readonly unknown[];
-
-type NumbersInput = Usage['preparation']['input'] & { readonly kind: 'numbers' };
 
 /** Used in place of a file name in errors and warnings. */
 const SOURCE = 'input';
@@ -69,7 +67,7 @@ function imageOf(sample: unknown, index: number): ImageLocation {
   throw unfit(`sample ${name}`, 'this model expects an image', "pass an image file's path or its bytes");
 }
 
-function numberSamples(input: NumbersInput, samples: MemorySamples): InputSamples {
+function numberSamples(input: NumbersPreparation, samples: MemorySamples): InputSamples {
   const size = elementCount(input.shape);
   const values = new Float64Array(samples.length * size);
   for (const [index, sample] of samples.entries()) {
@@ -80,17 +78,7 @@ function numberSamples(input: NumbersInput, samples: MemorySamples): InputSample
     }
     values.set(entries as number[], index * size);
   }
-  return {
-    count: samples.length,
-    name: (index) => `${index + 1}`,
-    read(index, into, offset) {
-      writeNumbers(values, index * size, input, into, offset);
-      return true;
-    },
-    right: () => null,
-    notes: [],
-    warnings: arrayWarnings(SOURCE, values, input),
-  };
+  return samplesOfNumbers(SOURCE, values, input);
 }
 
 function isList(value: unknown): value is ArrayLike<unknown> {

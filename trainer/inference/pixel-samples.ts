@@ -2,6 +2,7 @@ import type { Disk } from '../../src/system/disk.ts';
 import type { NpyArray } from '../data/arrays/npy-array.ts';
 import { MAX_IDX_BYTES, parseIdx } from '../data/builtin/idx.ts';
 import { unreadable } from '../data/read-file.ts';
+import { POINT } from '../data/tables/cells.ts';
 import { openShards } from '../data/tables/open-rows.ts';
 import { labelColumnOfImages } from '../data/tables/pixel-table.ts';
 import { readColumns } from '../data/tables/read-columns.ts';
@@ -13,7 +14,6 @@ import { withRowIds } from './row-ids.ts';
 import type { InputSamples } from './samples.ts';
 
 const LABEL_NAMES = /^(label|target|class|y|digit)$/i;
-const POINT = { kind: 'number', decimal: '.' } as const;
 const BRIGHTEST = 255;
 
 /** Decoded images, stored contiguously. */

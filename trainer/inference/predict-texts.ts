@@ -4,6 +4,7 @@ import { findText } from '../data/text/text-files.ts';
 import type { Tokenizer } from '../data/text/tokenizer.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { scoreClasses } from '../tasks/classification.ts';
+import { nextLogits } from './generate.ts';
 import type { LoadedModel } from './predict-samples.ts';
 import { type PredictedRow, type PredictionScore, topClass } from './prediction.ts';
 
@@ -37,7 +38,7 @@ export async function predictTexts(
     all.loss += loss;
     all.accuracy += accuracy;
     all.tokens += scored;
-    const { place, certainty } = await nextToken(model, tokens);
+    const { place, certainty } = topClass(await nextLogits(model, tokens));
     const prediction = {
       name: file.path,
       next: tokenizer.decode([place]),
@@ -83,15 +84,4 @@ async function scoreText(model: LoadedModel, tokens: readonly number[]): Promise
     sums.tokens += targets.length;
   }
   return sums;
-}
-
-async function nextToken({ compute, parameters, inputShape, outputShape }: LoadedModel, tokens: readonly number[]) {
-  const [context, vocabulary] = outputShape as [number, number];
-  const seen = tokens.slice(-context);
-  const inputs = new Float32Array(elementCount(inputShape));
-  inputs.set(seen);
-  const outputs = await compute.outputs(parameters, { count: 1, inputs });
-  // The model is causal, so the zero padding after the last token does not affect its logits.
-  const end = vocabulary * Math.max(1, seen.length);
-  return topClass(outputs.subarray(end - vocabulary, end));
 }

@@ -1,5 +1,6 @@
 import { shareAmongPresent } from '../../peer/membership/shard-coverage.ts';
 import type { Dataset } from '../data/dataset.ts';
+import { joinRows } from '../data/sampling/merge-rows.ts';
 import { peerShard, type ShardingConfig } from './peer-shard.ts';
 
 /** Whether the shards are interchangeable parts of one data set, and not real or simulated sites. */
@@ -17,11 +18,5 @@ export function coveredSamples(
   const { index, count } = shareAmongPresent(shard, config.peers, missing);
   const samplesOf = (each: number) => peerShard(dataset, config, each).indices;
   const parts = [samplesOf(shard), ...missing.map((each) => samplesOf(each).filter((_, at) => at % count === index))];
-  const samples = new Uint32Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let offset = 0;
-  for (const part of parts) {
-    samples.set(part, offset);
-    offset += part.length;
-  }
-  return samples;
+  return joinRows(parts);
 }

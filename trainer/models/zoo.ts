@@ -2,7 +2,7 @@ import type { LayersModel } from '@tensorflow/tfjs-layers';
 import { configError } from '../../src/support/errors.ts';
 import type { Dataset } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
-import { modelSpecOf, type Topology } from './model-spec.ts';
+import { modelSpecOf, type Topology, type TopologyLayer } from './model-spec.ts';
 import { type Network, network } from './network.ts';
 import { refuseOverriddenMethods } from './overridden-methods.ts';
 import { residualNetwork, wideResidualNetwork } from './resnet.ts';
@@ -159,13 +159,8 @@ function imageShape(sampleShape: readonly number[]): readonly number[] {
   return sampleShape.length === 2 ? [...sampleShape, 1] : sampleShape;
 }
 
-interface ZooLayer {
-  readonly class_name: string;
-  readonly config: { readonly name: string; readonly [setting: string]: unknown };
-}
-
 /** The input shape followed by the layers. */
-type Chain = readonly [inputShape: readonly number[], ...layers: readonly ZooLayer[]];
+type Chain = readonly [inputShape: readonly number[], ...layers: readonly TopologyLayer[]];
 
 function chain(defaultShapes: DataShapes, build: (classes: number) => Chain): ZooModel {
   return {
@@ -186,20 +181,20 @@ function residual(blocks: number): ZooModel {
   };
 }
 
-function layer(class_name: string, config: object = {}): ZooLayer {
+function layer(class_name: string, config: object = {}): TopologyLayer {
   return { class_name, config: { name: '', ...config } };
 }
 
-function dense(units: number, activation = 'linear'): ZooLayer {
+function dense(units: number, activation = 'linear'): TopologyLayer {
   return layer('Dense', { units, activation });
 }
 
-function convolution(filters: number, side: number, settings: object = {}): ZooLayer {
+function convolution(filters: number, side: number, settings: object = {}): TopologyLayer {
   return layer('Conv2D', { filters, kernel_size: side, ...settings });
 }
 
 /** Three convolutions, each followed by 2 x 2 max pooling. */
-function threeConvolutions(): ZooLayer[] {
+function threeConvolutions(): TopologyLayer[] {
   const stages = [16, 32, 64].map((filters) => [
     convolution(filters, 3, { padding: 'same', activation: 'relu' }),
     layer('MaxPooling2D'),

@@ -12,7 +12,7 @@ import { loadDataset } from '../data/load.ts';
 import type { Container } from '../formats/mur/container.ts';
 import { usageOfData } from '../learner/model-file.ts';
 import { runDataOf } from '../learner/run-data.ts';
-import { type InitialWeights, openStart, readStart, startValues } from '../learner/start-values.ts';
+import { type InitialWeights, openStart, readStart, startValues, trainableValues } from '../learner/start-values.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { savedManifestOf } from '../upgrade-manifest.ts';
 
@@ -67,8 +67,7 @@ async function tensorsOf(checkpoint: Checkpoint, origin: InitialWeights): Promis
   const tensors = layout.tensors.map(({ offset, size }) => initial.subarray(offset, offset + size));
   const trained = tensors.filter((_, index) => isTrainable(layout.tensors[index]!));
   const { tensors: slots, size } = trainableLayout(layout);
-  const start = new Int32Array(size);
-  for (const [index, { offset }] of slots.entries()) start.set(trained[index]!, offset);
+  const start = trainableValues(initial, layout);
   const values = new Int32Array(size);
   const sum = checkpoint.openSum({ parameters: size, hashSeed: origin.seed, start });
   for (const block of sum.blocks()) values.set(block.values, block.offset);

@@ -1,4 +1,5 @@
 import { type Dataset, readTargets, sampleSize } from '../data/dataset.ts';
+import { addScaled, dot } from './float64-vectors.ts';
 
 /** The values of one input or output for all sampled rows. */
 type Column = Float64Array;
@@ -161,14 +162,4 @@ function sum(column: Column): number {
 
 function sumOfSquares(columns: readonly Column[]): number {
   return columns.reduce((total, column) => total + dot(column, column), 0);
-}
-
-function dot(left: Column, right: Column): number {
-  let total = 0;
-  for (let row = 0; row < left.length; row++) total += left[row]! * right[row]!;
-  return total;
-}
-
-function addScaled(into: Column, column: Column, factor: number): void {
-  for (let row = 0; row < into.length; row++) into[row]! += factor * column[row]!;
 }

@@ -1,5 +1,6 @@
 import { randomNormal, type Tensor, tensor } from '@tensorflow/tfjs-core';
 import { initializers } from '@tensorflow/tfjs-layers';
+import { addScaled, dot } from './float64-vectors.ts';
 
 /** The members of TensorFlow.js's orthogonal initializer that are used here. */
 interface Orthogonal {
@@ -40,19 +41,9 @@ function orthonormal(random: Float32Array, count: number, length: number): Float
     Float64Array.from(random.subarray(i * length, (i + 1) * length)),
   );
   for (const [i, vector] of vectors.entries()) {
-    for (const before of vectors.slice(0, i)) add(vector, before, -product(vector, before));
-    const size = Math.sqrt(product(vector, vector));
+    for (const before of vectors.slice(0, i)) addScaled(vector, before, -dot(vector, before));
+    const size = Math.sqrt(dot(vector, vector));
     for (let at = 0; at < length; at++) vector[at]! /= size;
   }
   return vectors;
-}
-
-function product(one: Float64Array, other: Float64Array): number {
-  let sum = 0;
-  for (let at = 0; at < one.length; at++) sum += one[at]! * other[at]!;
-  return sum;
-}
-
-function add(to: Float64Array, other: Float64Array, factor: number): void {
-  for (let at = 0; at < to.length; at++) to[at]! += factor * other[at]!;
 }

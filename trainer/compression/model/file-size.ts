@@ -12,12 +12,14 @@ export type FileSizer = (tensors: readonly StoredTensor[]) => number;
 /** Returns the size of these tensors in a `.mur` file. */
 export function tensorBytes(tensors: readonly StoredTensor[], { tensors: slots }: Layout, coder?: string): number {
   const coders = codersNamed(coder);
-  return tensors.reduce((sum, tensor, index) => {
-    if (tensor instanceof Float32Array) return sum + tensor.byteLength;
-    const { codes, codebook } = tensor;
-    const context = { shape: slots[index]!.shape, levels: codebook.length };
-    return sum + 2 * codebook.length + shortestCode(codes, context, coders).payload.length;
-  }, 0);
+  return tensors.reduce((sum, tensor, index) => sum + exactBytes(tensor, slots[index]!.shape, coders), 0);
+}
+
+/** Returns the size of the tensor's codebook and data in a `.mur` file. */
+export function exactBytes(tensor: StoredTensor, shape: readonly number[], coders = codersNamed()): number {
+  if (tensor instanceof Float32Array) return tensor.byteLength;
+  const { codes, codebook } = tensor;
+  return 2 * codebook.length + shortestCode(codes, { shape, levels: codebook.length }, coders).payload.length;
 }
 
 /** Estimates, before training, the weight density at which the trainable tensors will take `bytes` bytes. */

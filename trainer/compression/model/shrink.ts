@@ -2,7 +2,6 @@ import { type CodedTensor, restoreTensors, type StoredTensor } from '../../../sr
 import { evenPruner } from '../../../src/compression/pruners/magnitude.ts';
 import { linearKMeans } from '../../../src/compression/quantizers/k-means.ts';
 import { nearest, toHalfCodebook } from '../../../src/compression/quantizers/quantizer.ts';
-import { shortestCode } from '../../../src/compression/tensor-coders/tensor-coders.ts';
 import type { Layout } from '../../../src/config/variable-layout.ts';
 import { entropyBits, histogramOf } from '../../../src/entropy-coding/entropy.ts';
 import type { Choice } from '../budgets/allocation.ts';
@@ -10,6 +9,7 @@ import { budgetSearchOf } from '../budgets/budget-searches.ts';
 import type { CompensatedRounding } from '../quantizers/compensated-rounding.ts';
 import { quantizeUniform } from '../quantizers/even-steps.ts';
 import { type CurvatureSource, roundingsOf } from './curvature.ts';
+import { exactBytes } from './file-size.ts';
 
 /** Candidate fractions of a weight matrix's nonzero entries to keep, and candidate codebook sizes, largest first. */
 const KEPT_FRACTIONS = [1, 0.8, 0.65, 0.5, 0.4, 0.3, 0.2, 0.15, 0.1, 0.07, 0.05, 0.03];
@@ -192,13 +192,6 @@ function quantizeKMeans(values: Float32Array, levels: number): CodedTensor {
   const kept = values.filter((value) => value !== 0);
   const codebook = kept.length === 0 ? kept : toHalfCodebook(linearKMeans.codebook(kept, levels));
   return { codes: Uint8Array.from(values, (value) => (value === 0 ? 0 : 1 + nearest(codebook, value))), codebook };
-}
-
-/** Returns the size of the tensor's codebook and data in a `.mur` file. */
-function exactBytes(tensor: StoredTensor, shape: readonly number[]): number {
-  if (tensor instanceof Float32Array) return tensor.byteLength;
-  const { codes, codebook } = tensor;
-  return 2 * codebook.length + shortestCode(codes, { shape, levels: codebook.length }).payload.length;
 }
 
 /** Estimates the size from the entropy. The coders come close to it, but running them takes ten times as long. */

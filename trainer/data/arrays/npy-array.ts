@@ -1,4 +1,5 @@
 import { MurmurError } from '../../../src/support/errors.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
 
 export type Numbers = Uint8Array | Float32Array | Float64Array;
 
@@ -138,7 +139,7 @@ export class NpyElements {
   }
 
   take(piece: Uint8Array): void {
-    const bytes = this.#pending.length === 0 ? piece : joined(this.#pending, piece);
+    const bytes = this.#pending.length === 0 ? piece : joinPieces([this.#pending, piece]);
     const whole = Math.min(Math.floor(bytes.length / this.#bytes), this.#needed - this.#taken);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     if (this.#isFortran) {
@@ -218,13 +219,6 @@ function halfFloat(bits: number): number {
   const fraction = bits & 1023;
   if (exponent === 31) return fraction === 0 ? sign * Number.POSITIVE_INFINITY : Number.NaN;
   return sign * (exponent === 0 ? fraction * 2 ** -24 : (1024 + fraction) * 2 ** (exponent - 25));
-}
-
-export function joined(first: Uint8Array, second: Uint8Array): Uint8Array<ArrayBuffer> {
-  const all = new Uint8Array(first.length + second.length);
-  all.set(first);
-  all.set(second, first.length);
-  return all;
 }
 
 function unreadableType(file: string, type: string): MurmurError {

@@ -1,4 +1,5 @@
-import { corrupt, joined, type NpyArray, NpyElements, type NpyHeader, RECORDS } from './npy-array.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
+import { corrupt, type NpyArray, NpyElements, type NpyHeader, RECORDS } from './npy-array.ts';
 
 /** The maximum header size. The headers that NumPy writes take only about a hundred bytes. */
 const MAX_HEADER_BYTES = 2 ** 16;
@@ -18,7 +19,7 @@ export async function readNpy(
   let pending: Uint8Array = new Uint8Array(0);
   let elements: NpyElements | null = null;
   for await (const piece of pieces) {
-    const bytes = elements === null ? joined(pending, piece) : piece;
+    const bytes = elements === null ? joinPieces([pending, piece]) : piece;
     if (elements === null) {
       const end = headerEnd(file, bytes);
       if (end === null || bytes.length < end) {
@@ -45,7 +46,7 @@ export async function readNpyHeader(
 ): Promise<{ header: NpyHeader; headerBytes: number }> {
   let bytes: Uint8Array = new Uint8Array(0);
   for await (const piece of pieces) {
-    bytes = joined(bytes, piece);
+    bytes = joinPieces([bytes, piece]);
     const end = headerEnd(file, bytes);
     if (end !== null && bytes.length >= end)
       return { header: parseHeader(file, bytes.subarray(0, end)), headerBytes: end };

@@ -2,14 +2,15 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
-import { type SampleCounts, usedSamples } from '../data-source.ts';
+import { type DataSource, privateDataOptions, type SampleCounts, usedSamples } from '../data-source.ts';
 import { classificationFields, type Dataset, type Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 import { normalizationTables } from '../images/normalization.ts';
 import { type SplitPixels, whiteLevel } from '../images/pixel-range.ts';
 import { evenSample } from '../sampling/even-sample.ts';
-import type { PublishedArchive } from './download-archive.ts';
+import { cifarMirrors } from './cifar-files.ts';
+import { downloadArchive, type PublishedArchive } from './download-archive.ts';
 
 const SIDE = 32;
 const PIXELS = SIDE * SIDE;
@@ -34,6 +35,30 @@ export interface CifarLayout {
   readonly maxBytes: number;
   /** The hint to show if a file is missing. */
   readonly hint: string;
+}
+
+/** Returns the data source for the binary version of a CIFAR data set. `title` is its name in messages. */
+export function cifarSource(title: string, form: CifarLayout, archive: PublishedArchive): DataSource {
+  const [train, test] = [form.train[0]!, form.test[0]!];
+  return {
+    model: 'resnet-20',
+    name: form.name,
+    task: 'classification',
+    files: {
+      description: `the .bin files of ${title}`,
+      partOf(name) {
+        const part = [...form.train, ...form.test].find((each) => name.toLowerCase() === `${each}.bin`);
+        return part === undefined ? null : { set: '', part, rank: 0 };
+      },
+      needed: { [train]: `${train}.bin`, [test]: `${test}.bin` },
+      hint: form.hint,
+    },
+    options: ['augment', ...privateDataOptions],
+    shapes: () => ({ sampleShape: [SIDE, SIDE, CHANNELS], outputShape: [form.classes] }),
+    fetch: (folder, components, options) =>
+      downloadArchive(components, archive, folder, { mirrors: cifarMirrors, ...options }),
+    open: async (counts, { disk, findFiles }) => readCifar(disk, form, await findFiles(), counts),
+  };
 }
 
 /**

@@ -1,7 +1,5 @@
-import { type DataSource, privateDataOptions } from '../data-source.ts';
-import { type CifarLayout, IMAGE_BYTES, readCifar } from './cifar.ts';
-import { cifar10Archive, cifarMirrors } from './cifar-files.ts';
-import { downloadArchive } from './download-archive.ts';
+import { type CifarLayout, cifarSource, IMAGE_BYTES } from './cifar.ts';
+import { cifar10Archive } from './cifar-files.ts';
 
 /** The size of a record, which holds one label byte and one image. */
 export const RECORD_BYTES = 1 + IMAGE_BYTES;
@@ -21,22 +19,4 @@ const form: CifarLayout = {
 };
 
 /** The data source for the binary version of CIFAR-10. */
-export const cifar10: DataSource = {
-  model: 'resnet-20',
-  name: form.name,
-  task: 'classification',
-  files: {
-    description: 'the .bin files of CIFAR-10',
-    partOf(name) {
-      const [, part] = /^(data_batch_[1-5]|test_batch)\.bin$/i.exec(name) ?? [];
-      return part === undefined ? null : { set: '', part: part.toLowerCase(), rank: 0 };
-    },
-    needed: { data_batch_1: 'data_batch_1.bin', test_batch: 'test_batch.bin' },
-    hint: form.hint,
-  },
-  options: ['augment', ...privateDataOptions],
-  shapes: () => ({ sampleShape: [32, 32, 3], outputShape: [10] }),
-  fetch: (folder, components, options) =>
-    downloadArchive(components, cifar10Archive, folder, { mirrors: cifarMirrors, ...options }),
-  open: async (counts, { disk, findFiles }) => readCifar(disk, form, await findFiles(), counts),
-};
+export const cifar10 = cifarSource('CIFAR-10', form, cifar10Archive);

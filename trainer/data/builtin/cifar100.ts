@@ -1,8 +1,7 @@
-import { type DataSource, privateDataOptions } from '../data-source.ts';
+import type { DataSource } from '../data-source.ts';
 import { imagePreparation } from '../images/normalization.ts';
-import { type CifarLayout, IMAGE_BYTES, readCifar } from './cifar.ts';
-import { cifar100Archive, cifarMirrors } from './cifar-files.ts';
-import { downloadArchive } from './download-archive.ts';
+import { type CifarLayout, cifarSource, IMAGE_BYTES } from './cifar.ts';
+import { cifar100Archive } from './cifar-files.ts';
 
 /** The class names in label order, from `fine_label_names.txt`. */
 const CLASSES =
@@ -28,26 +27,13 @@ const form: CifarLayout = {
   hint: 'set data.path (or --data) to the folder with train.bin and test.bin, or omit it to download CIFAR-100',
 };
 
+const source = cifarSource('CIFAR-100', form, cifar100Archive);
+
 /** The data source for the binary version of CIFAR-100. */
 export const cifar100: DataSource = {
-  model: 'resnet-20',
-  name: form.name,
-  task: 'classification',
-  files: {
-    description: 'the .bin files of CIFAR-100',
-    partOf(name) {
-      const [, part] = /^(train|test)\.bin$/i.exec(name) ?? [];
-      return part === undefined ? null : { set: '', part: part.toLowerCase(), rank: 0 };
-    },
-    needed: { train: 'train.bin', test: 'test.bin' },
-    hint: form.hint,
-  },
-  options: ['augment', ...privateDataOptions],
-  shapes: () => ({ sampleShape: [32, 32, 3], outputShape: [100] }),
-  fetch: (folder, components, options) =>
-    downloadArchive(components, cifar100Archive, folder, { mirrors: cifarMirrors, ...options }),
-  open: async (counts, { disk, findFiles }) => {
-    const dataset = await readCifar(disk, form, await findFiles(), counts);
+  ...source,
+  async open(fields, context) {
+    const dataset = await source.open(fields, context);
     return { ...dataset, preparation: imagePreparation(dataset.sampleShape, CLASSES.split(' ')) };
   },
 };

@@ -15,7 +15,7 @@ import { SkippedFiles } from './skipped-files.ts';
 import { unlistedImages } from './unlisted-images.ts';
 
 /** The memory limit for embedded images. They stay in memory because samples are read synchronously in random order. */
-const MAX_EMBEDDED_BYTES = 2 ** 32;
+export const MAX_EMBEDDED_BYTES = 2 ** 32;
 /** The limits on the number and length of the output names in a model file. */
 const MAX_CLASSES = 65_536;
 const MAX_CLASS_NAME = 200;

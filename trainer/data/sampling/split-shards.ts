@@ -1,6 +1,7 @@
 import { configError } from '../../../src/support/errors.ts';
 import type { Random } from '../../../src/support/random.ts';
 import type { Dataset, Split } from '../dataset.ts';
+import { joinRows } from './merge-rows.ts';
 import { countsByPeer, type UnequalSplit } from './unequal-shards.ts';
 
 /** The parts of a split that sharding depends on. */
@@ -131,7 +132,7 @@ function splitUnequally(groups: readonly Uint32Array[], sharding: Sharding, rand
     sharding,
     random,
   );
-  return joined(
+  return joinRows(
     groups.map((group, at) => {
       const from = counts[at]!.slice(0, peer).reduce((sum, count) => sum + count, 0);
       return group.subarray(from, from + counts[at]![peer]!);
@@ -205,7 +206,7 @@ function splitByLabel(
       if (taker === peer) mine.push(slice(group, piece, pieces[at]!));
     }
   });
-  return joined(mine);
+  return joinRows(mine);
 }
 
 /** Sorts the samples by label, cuts them into equal pieces, and assigns the pieces to peers at random. */
@@ -215,12 +216,12 @@ function splitSorted(
   { peers, peer, labelsPerPeer }: Sharding,
   random: Random,
 ): Uint32Array {
-  const sorted = joined(groups);
+  const sorted = joinRows(groups);
   // Limit the number of pieces so that no piece is empty.
   const piecesPerPeer = Math.min(labelsPerPeer!, Math.floor(samples / peers));
   const order = random.shuffle(Array.from({ length: piecesPerPeer * peers }, (_, piece) => piece));
   const mine = slice(order, peer, peers);
-  return joined(mine.map((piece) => slice(sorted, piece, order.length)));
+  return joinRows(mine.map((piece) => slice(sorted, piece, order.length)));
 }
 
 /** Cuts `items` into `parts` slices whose lengths differ by at most one, and returns slice number `part`. */
@@ -229,14 +230,4 @@ function slice<T extends Uint32Array | number[]>(items: T, part: number, parts: 
   const from = edge(part);
   const to = edge(part + 1);
   return (items instanceof Uint32Array ? items.subarray(from, to) : items.slice(from, to)) as T;
-}
-
-function joined(parts: readonly Uint32Array[]): Uint32Array {
-  const all = new Uint32Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    all.set(part, at);
-    at += part.length;
-  }
-  return all;
 }

@@ -5,8 +5,10 @@ export type DecimalMark = '.' | ',';
 export type CellFormat =
   { readonly kind: 'number'; readonly decimal: DecimalMark } | { readonly kind: 'date'; readonly dayFirst: boolean };
 
+export const POINT: CellFormat = { kind: 'number', decimal: '.' };
+
 export const cellFormats: readonly CellFormat[] = [
-  { kind: 'number', decimal: '.' },
+  POINT,
   { kind: 'number', decimal: ',' },
   { kind: 'date', dayFirst: true },
   { kind: 'date', dayFirst: false },

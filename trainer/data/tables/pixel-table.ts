@@ -1,4 +1,4 @@
-import { parseCell } from './cells.ts';
+import { POINT, parseCell } from './cells.ts';
 import type { Column } from './column.ts';
 
 /** A table of bytes with this many input columns is treated as MNIST-like images, whatever the column names are. */
@@ -9,8 +9,6 @@ const MIN_SIDE = 8;
 const PIXEL_NAME = /^(pixel|px|pix)[ _-]?\d+([ _x-]\d+)?$|^\d+x\d+$/i;
 /** The brightest pixel of 8-bit images is at least this value. Binary images, whose white is 1, are the exception. */
 const MIN_BRIGHTEST_PIXEL = 64;
-
-const POINT = { kind: 'number', decimal: '.' } as const;
 
 /**
  * Returns the image width if the columns are the pixels of square images, or null for an ordinary table. All cells must

@@ -1,4 +1,4 @@
-import { isMissing, parseCell } from './cells.ts';
+import { isMissing, POINT, parseCell } from './cells.ts';
 import { type Column, MAX_DISTINCT } from './column.ts';
 import { MAX_CATEGORIES } from './table-preparation.ts';
 
@@ -34,8 +34,6 @@ const MIN_SHUFFLED_ROWS = 20;
 const MIN_SUBSET_ROWS = 50;
 /** If this many equal pairs are expected, measurements have none in fewer than 1 of 1,000 tables. */
 const MIN_EXPECTED_TIES = 7;
-
-const POINT = { kind: 'number', decimal: '.' } as const;
 
 /** Whether a column name suggests a row index or an ID. */
 export function isIdName(name: string): boolean {

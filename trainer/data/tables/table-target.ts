@@ -1,7 +1,7 @@
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { DataFields } from '../data-source.ts';
 import { type Reference, unknownClass } from '../reference.ts';
-import { type CellFormat, parseCell } from './cells.ts';
+import { type CellFormat, POINT, parseCell } from './cells.ts';
 import { Column } from './column.ts';
 import { type ColumnType, columnFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
 import { type FileColumns, inferFormat, majorityFormat, requireNumbers } from './infer-format.ts';
@@ -160,7 +160,7 @@ function targetFormat(table: FileColumns, column: Column, type: ColumnType | und
   if (type === undefined) return inferFormat(column, table);
   if (type === 'number') return requireNumbers(column, table);
   const isWhole = column.format === null && column.texts.every(({ text }) => /^-?\d+(\.0)?$/.test(text));
-  return isWhole ? { kind: 'number', decimal: '.' } : null;
+  return isWhole ? POINT : null;
 }
 
 /**

@@ -2,9 +2,9 @@ import type { Tensor, Tensor2D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import { affine } from './dense.ts';
 import { fused } from './fused.ts';
-import { dimensionSchema, invalidSetting, type Layer } from './layer.ts';
+import { dimensionSchema, invalidSetting, type Layer, sequenceShape } from './layer.ts';
 import { scaledAttention } from './scaled-attention.ts';
-import { biasOf, frozenIf, learningSettings } from './weights.ts';
+import { biasOf, frozenIf, learningSettings, storedLearning } from './weights.ts';
 
 const schema = z.object({
   num_heads: dimensionSchema,
@@ -26,9 +26,7 @@ export const attention: Layer = {
 
   specify(config, inputShape) {
     const { num_heads, causal, use_bias, trainable, deviation } = schema.parse(config);
-    const [places, width] = inputShape as [number, number];
-    if (inputShape.length !== 2)
-      throw invalidSetting('input', `expected the shape [length, width], got [${inputShape}]`);
+    const [places, width] = sequenceShape(inputShape);
     if (width % num_heads !== 0) {
       throw invalidSetting('num_heads', `is ${num_heads}, which does not divide the width ${width}`);
     }
@@ -52,13 +50,7 @@ export const attention: Layer = {
       ...bias('output_bias', width),
     ];
     return {
-      config: {
-        num_heads,
-        causal,
-        use_bias,
-        ...(trainable === false && { trainable }),
-        ...(deviation !== undefined && { deviation }),
-      },
+      config: { num_heads, causal, use_bias, ...storedLearning({ trainable, deviation }) },
       outputShape: inputShape,
       variables: frozenIf(trainable === false, variables),
       multiplyAdds: places * width * (4 * width + 2 * places),

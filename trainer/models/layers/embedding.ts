@@ -1,8 +1,8 @@
 import type { Tensor2D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import { fused } from './fused.ts';
-import { dimensionSchema, elementCount, invalidSetting, type Layer } from './layer.ts';
-import { frozenIf, learningSettings } from './weights.ts';
+import { dimensionSchema, elementCount, type Layer, sequenceShape } from './layer.ts';
+import { frozenIf, learningSettings, storedLearning } from './weights.ts';
 
 /** Standard deviation of the initial embeddings, as in GPT-2. */
 const DEVIATION = 0.02;
@@ -17,12 +17,7 @@ export const embedding: Layer = {
     const initializer = { mean: 0, deviation: deviation ?? DEVIATION };
     const table = { name: 'embeddings', shape: [input_dim, output_dim], role: 'embedding' as const, initializer };
     return {
-      config: {
-        input_dim,
-        output_dim,
-        ...(trainable === false && { trainable }),
-        ...(deviation !== undefined && { deviation }),
-      },
+      config: { input_dim, output_dim, ...storedLearning({ trainable, deviation }) },
       outputShape: [...inputShape, output_dim],
       variables: frozenIf(trainable === false, [table]),
     };
@@ -42,12 +37,11 @@ export const positionEmbedding: Layer = {
   prefix: 'position_embedding',
   specify(config, inputShape) {
     const { trainable, deviation } = positionSchema.parse(config);
-    if (inputShape.length !== 2)
-      throw invalidSetting('input', `expected the shape [length, width], got [${inputShape}]`);
+    const shape = sequenceShape(inputShape);
     const initializer = { mean: 0, deviation: deviation ?? DEVIATION };
-    const table = { name: 'embeddings', shape: inputShape, role: 'embedding' as const, initializer };
+    const table = { name: 'embeddings', shape, role: 'embedding' as const, initializer };
     return {
-      config: { ...(trainable === false && { trainable }), ...(deviation !== undefined && { deviation }) },
+      config: storedLearning({ trainable, deviation }),
       outputShape: inputShape,
       variables: frozenIf(trainable === false, [table]),
     };

@@ -68,23 +68,27 @@ export const MAX_SAMPLE_ENTRIES = 2 ** 22;
 
 export const dimensionSchema = z.int().positive().max(MAX_SAMPLE_ENTRIES);
 
-export const shapeSchema = z
-  .array(dimensionSchema)
-  .min(1)
-  .max(8)
-  .refine((shape) => elementCount(shape) <= MAX_SAMPLE_ENTRIES, `must have at most ${MAX_SAMPLE_ENTRIES} elements`);
+const shapeOfAtMost = (entries: number) =>
+  z
+    .array(dimensionSchema)
+    .min(1)
+    .max(8)
+    .refine((shape) => elementCount(shape) <= entries, `must have at most ${entries} elements`);
+
+export const shapeSchema = shapeOfAtMost(MAX_SAMPLE_ENTRIES);
 
 /** A layer's output may be larger than a sample: GPT-2 has 51 million logits for one. */
 export const MAX_OUTPUT_ENTRIES = 2 ** 26;
 
-export const outputShapeSchema = z
-  .array(dimensionSchema)
-  .min(1)
-  .max(8)
-  .refine((shape) => elementCount(shape) <= MAX_OUTPUT_ENTRIES, `must have at most ${MAX_OUTPUT_ENTRIES} elements`);
+export const outputShapeSchema = shapeOfAtMost(MAX_OUTPUT_ENTRIES);
 
 export function elementCount(shape: Shape): number {
   return shape.reduce((product, length) => product * length, 1);
+}
+
+export function sequenceShape(inputShape: Shape): readonly [length: number, width: number] {
+  if (inputShape.length === 2) return inputShape as [number, number];
+  throw invalidSetting('input', `expected the shape [length, width], got [${inputShape}]`);
 }
 
 /** Returns a `ZodError` for an invalid layer setting. */

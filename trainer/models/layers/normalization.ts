@@ -1,6 +1,6 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import type { VariableSpec } from '../../../src/config/variable-layout.ts';
+import { type VariableSpec, zeros } from '../../../src/config/variable-layout.ts';
 import { fused } from './fused.ts';
 import { dimensionSchema, elementCount, invalidSetting, type Layer, type LayerCall, type LayerSpec } from './layer.ts';
 import { frozenIf, learningSettings } from './weights.ts';
@@ -8,7 +8,6 @@ import { frozenIf, learningSettings } from './weights.ts';
 const MIN_CUDNN_EPSILON = 1e-5;
 
 const ones = { mean: 1, deviation: 0 };
-const zeros = { mean: 0, deviation: 0 };
 
 const settings = {
   epsilon: z.number().positive().max(1).default(1e-3),

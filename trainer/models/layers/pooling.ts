@@ -1,6 +1,6 @@
 import type { Tensor4D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import { invalidSetting, type Layer, type LayerCall } from './layer.ts';
+import { invalidSetting, type Layer, type LayerCall, sequenceShape } from './layer.ts';
 import { channelsOf, formatSchema, paddingSchema, type Sides, sidesSchema, windowsOf } from './windows.ts';
 
 const schema = z.object({
@@ -44,9 +44,8 @@ export const globalAveragePooling1d: Layer = {
   prefix: 'global_average_pooling1d',
   specify(config, inputShape) {
     z.object({ data_format: formatSchema }).parse(config);
-    if (inputShape.length !== 2)
-      throw invalidSetting('input', `expected the shape [length, width], got [${inputShape}]`);
-    return { config: {}, outputShape: [inputShape[1]!], variables: [] };
+    const [, width] = sequenceShape(inputShape);
+    return { config: {}, outputShape: [width], variables: [] };
   },
   call: ([x], { core }) => core.mean(x!, 1),
 };

@@ -20,26 +20,23 @@ export const weightSettings = {
   ...learningSettings,
 };
 
-interface KernelSettings {
-  readonly activation?: unknown;
-  readonly use_bias: boolean;
+interface LearningSettings {
   readonly trainable?: false | undefined;
   readonly deviation?: number | undefined;
 }
 
+interface KernelSettings extends LearningSettings {
+  readonly activation?: unknown;
+  readonly use_bias: boolean;
+}
+
 /** Returns the settings to store in the canonical topology. Optional ones are omitted if they have their default. */
-export function storedSettings({
-  activation,
-  use_bias,
-  trainable,
-  deviation,
-}: KernelSettings): Record<string, unknown> {
-  return {
-    activation,
-    use_bias,
-    ...(trainable === false && { trainable }),
-    ...(deviation !== undefined && { deviation }),
-  };
+export function storedLearning({ trainable, deviation }: LearningSettings): Record<string, unknown> {
+  return { ...(trainable === false && { trainable }), ...(deviation !== undefined && { deviation }) };
+}
+
+export function storedSettings(settings: KernelSettings): Record<string, unknown> {
+  return { activation: settings.activation, use_bias: settings.use_bias, ...storedLearning(settings) };
 }
 
 /**
