@@ -1,4 +1,4 @@
-import { access } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { configError, MurmurError } from '../../src/support/errors.ts';
@@ -48,10 +48,9 @@ export async function resolveDataPaths(scenario: Scenario, workingFolder: string
   }
   const paths = [given!].flat().map((path) => resolve(workingFolder, path));
   for (const path of paths) {
-    await access(path).catch(() => {
-      const hint = 'check the path, or set it to null to download a built-in data set';
-      throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
-    });
+    if (existsSync(path)) continue;
+    const hint = 'check the path, or set it to null to download a built-in data set';
+    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
   }
   return withShared({ ...data, path: paths[0]!, ...(Array.isArray(given) && { paths }) });
 }

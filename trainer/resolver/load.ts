@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
-import { readdir, stat } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { registerHooks } from 'node:module';
 import { dirname, extname, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { statsOf } from '../../runner/local/file-stamps.ts';
 import { configError, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { nearest } from '../../src/support/nearest-name.ts';
 import { zooNames } from '../models/zoo.ts';
@@ -48,11 +49,7 @@ export async function loadScenario(nameOrFile: string): Promise<ScenarioDefiniti
   const names = await builtInNames();
   if (names.includes(nameOrFile)) return importScenario(new URL(nameOrFile + ownExtension, builtInFolder));
   const file = resolve(nameOrFile);
-  const isFile = await stat(file).then(
-    (found) => found.isFile(),
-    () => false,
-  );
-  if (!isFile) throw notFound(nameOrFile, names);
+  if (!statsOf(file)?.isFile()) throw notFound(nameOrFile, names);
   if (!scriptExtensions.includes(extname(file))) {
     throw unusable(nameOrFile, 'is not a script', `give a ${scriptExtensions.join(', ')} file`);
   }

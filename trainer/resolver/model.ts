@@ -1,4 +1,4 @@
-import { access } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { configError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
@@ -74,7 +74,7 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
     const found = await shapes();
     return isText(found) ? textTopologyOf(source, found) : topologyOf(source, found);
   }
-  const file = await modelFile(source, workingFolder);
+  const file = modelFile(source, workingFolder);
   if (file === null) return topologyOf(source);
   const { name, topology } = await modelIn(file);
   return { name, topology: scenario.newHead ? withOutputs(topology, (await shapes()).outputShape.at(-1)!) : topology };
@@ -94,13 +94,9 @@ function isText({ outputShape }: DataShapes): boolean {
 }
 
 /** The file that a scenario's `model` refers to, or null if it is the name of a built-in model. */
-export async function modelFile(source: string, workingFolder: string): Promise<string | null> {
+export function modelFile(source: string, workingFolder: string): string | null {
   const path = resolve(workingFolder, source);
-  const isThere = await access(path).then(
-    () => true,
-    () => false,
-  );
-  if (isThere) return path;
+  if (existsSync(path)) return path;
   if (!/[/\\]|\.json$/i.test(source)) return null;
   const hint = `use a TensorFlow.js model.json, the output of Keras's model.to_json(), or one of ${zooNames.join(', ')}`;
   throw configError('model', `${path} does not exist`, hint);

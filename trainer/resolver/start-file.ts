@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { configError, type MurmurError } from '../../src/support/errors.ts';
@@ -20,15 +21,11 @@ async function fileAt(start: string, workingFolder: string): Promise<string> {
   const found = await stat(path).catch(() => null);
   if (found === null) throw unusableStart(`${path} does not exist`, KNOWN_HINT);
   if (!found.isDirectory()) return path;
-  const has = (name: string) =>
-    stat(join(path, name)).then(
-      () => true,
-      () => false,
-    );
-  if (await has('model.json')) return join(path, 'model.json');
-  if (await has('identity.key')) return join(path, 'checkpoint');
-  if (await has('model.safetensors')) return join(path, 'model.safetensors');
-  if (await has('saved_model.pb'))
+  const has = (name: string) => existsSync(join(path, name));
+  if (has('model.json')) return join(path, 'model.json');
+  if (has('identity.key')) return join(path, 'checkpoint');
+  if (has('model.safetensors')) return join(path, 'model.safetensors');
+  if (has('saved_model.pb'))
     throw unusableStart(`${start} is a SavedModel`, conversionHint(start, 'keras_saved_model'));
   throw unusableStart(`${start} is a folder without a model.json`, KNOWN_HINT);
 }

@@ -114,7 +114,7 @@ function containerOf(name: string, { topology, tensors }: Pick<ImportedModel, 't
 /** The weights of the scenario's own `model`, for `start: 'weights'`. */
 async function ownWeights(scenario: Scenario, workingFolder: string, model: Manifest['model']): Promise<Start> {
   const { model: source } = scenario;
-  const file = typeof source === 'string' ? await modelFile(source, workingFolder) : null;
+  const file = typeof source === 'string' ? modelFile(source, workingFolder) : null;
   if (file !== null) return containerIn(file, workingFolder, { ...scenario, model });
   const shapes = () => shapesOfData(scenario, workingFolder);
   const built = typeof source === 'string' ? null : await buildModel(source, shapes);

@@ -1,5 +1,6 @@
-import { realpath, stat } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { dirname, isAbsolute, relative, resolve, sep } from 'node:path';
+import { statsOf } from '../../runner/local/file-stamps.ts';
 import { configError } from '../../src/support/errors.ts';
 import { dataSourceOf } from '../data/data-sources.ts';
 import { isDownloaded } from '../data/load.ts';
@@ -42,14 +43,9 @@ export async function withChosenData(fetched: Data, choices: DataChoices): Promi
 /** The tokenizer's path is part of the run's digest, so it cannot be replaced. It must lead into the data folder. */
 async function requireTokenizerBesideData({ tokens, path }: Data): Promise<void> {
   if (tokens === undefined || tokens === 'characters' || tokens === 'bytes' || path === null) return;
-  const isFile = (file: string) =>
-    stat(file).then(
-      (found) => found.isFile(),
-      () => false,
-    );
-  const folder = await realpath((await isFile(path)) ? dirname(path) : path).catch(() => path);
+  const folder = await realpath(statsOf(path)?.isFile() ? dirname(path) : path).catch(() => path);
   for (const candidate of tokenizerCandidates(tokens, path)) {
-    if (!(await isFile(candidate))) continue;
+    if (!statsOf(candidate)?.isFile()) continue;
     const inside = relative(folder, await realpath(candidate));
     if (inside.split(sep)[0] !== '..' && !isAbsolute(inside)) return;
     break;

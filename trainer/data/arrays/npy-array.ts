@@ -46,7 +46,7 @@ const kinds: Readonly<Record<string, readonly [read: Kind, held: 'bytes' | 'floa
   i4: [(view, at, isLittle) => view.getInt32(at, isLittle), 'doubles'],
   u8: [(view, at, isLittle) => Number(view.getBigUint64(at, isLittle)), 'doubles'],
   i8: [(view, at, isLittle) => Number(view.getBigInt64(at, isLittle)), 'doubles'],
-  f2: [(view, at, isLittle) => halfFloat(view.getUint16(at, isLittle)), 'floats'],
+  f2: [(view, at, isLittle) => view.getFloat16(at, isLittle), 'floats'],
   f4: [(view, at, isLittle) => view.getFloat32(at, isLittle), 'floats'],
   f8: [(view, at, isLittle) => view.getFloat64(at, isLittle), 'floats'],
 };
@@ -211,14 +211,6 @@ function textAt(view: DataView, from: number, bytes: number, form: 'little' | 'b
     if (letter !== 0) codePoints.push(letter > 0x10ffff ? 0xfffd : letter);
   }
   return String.fromCodePoint(...codePoints);
-}
-
-function halfFloat(bits: number): number {
-  const sign = bits & 0x8000 ? -1 : 1;
-  const exponent = (bits >> 10) & 31;
-  const fraction = bits & 1023;
-  if (exponent === 31) return fraction === 0 ? sign * Number.POSITIVE_INFINITY : Number.NaN;
-  return sign * (exponent === 0 ? fraction * 2 ** -24 : (1024 + fraction) * 2 ** (exponent - 25));
 }
 
 function unreadableType(file: string, type: string): MurmurError {

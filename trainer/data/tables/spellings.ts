@@ -37,13 +37,8 @@ export function mergeSpellings(texts: readonly Spelling[], caseSensitive: boolea
   const counts = new Map<string, number>();
   for (const { text, cells } of texts) counts.set(text, (counts.get(text) ?? 0) + cells);
   const keyOf = caseSensitive || isAlphabet(counts) ? normalized : folded;
-  const groups = new Map<string, string[]>();
-  for (const text of [...counts.keys()].sort().sort((a, b) => counts.get(b)! - counts.get(a)!)) {
-    const key = keyOf(text);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [text]);
-    else group.push(text);
-  }
+  const byFrequency = [...counts.keys()].sort().sort((a, b) => counts.get(b)! - counts.get(a)!);
+  const groups = Map.groupBy(byFrequency, keyOf);
   const values = Array.from(groups.values(), (spellings) => spellings[0]!).sort();
   const merges = [...groups.values()].filter((spellings) => spellings.length > 1);
   if (merges.length === 0) return { values, merged: null };

@@ -16,7 +16,7 @@ import { isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
 import { lossesOf, requireAllClasses } from './row-losses.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
 import { tableFiles } from './table-files.ts';
-import type { NumberColumn, PreparedColumn, TablePreparation } from './table-preparation.ts';
+import type { NumberColumn, TablePreparation } from './table-preparation.ts';
 import { inputsOf, type RowWriter, rowWriter } from './table-samples.ts';
 import { type LabeledRows, type Target, targetAsIn, targetDistance, targetOf, targetReader } from './table-target.ts';
 import { targetWarnings, valueWarnings } from './value-warnings.ts';
@@ -109,8 +109,7 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
 function sharedColumns(train: LabeledRows, { columns }: TablePreparation, reference: Reference): PreparedColumns {
   const { table, column: target } = train;
   const find = columnFinder(table.columns);
-  const inputs = new Map<Column | null, PreparedColumn[]>();
-  for (const each of columns) inputs.set(find(each.name), [...(inputs.get(find(each.name)) ?? []), each]);
+  const inputs = Map.groupBy(columns, ({ name }) => find(name));
   if (inputs.has(target)) {
     const problem = `${quoted(target.name)} is an input of ${describeReference(reference)}`;
     throw configError('data.target', problem, 'choose another column');

@@ -171,13 +171,10 @@ function plainFilesOf(texts: readonly TextFile[], { lost, noted }: Skipped): Tex
  * unless the text `isPlain`, the names count only if every file belongs to a split.
  */
 function splitByName(files: readonly TextFile[], place: string, isPlain: boolean, { lost, noted }: Skipped) {
-  const splits = new Map<string, TextFile[]>();
-  for (const file of files) {
-    const [, name] = SPLIT.exec(relative(place, file.path)) ?? [];
-    const split = name?.toLowerCase().replace('training', 'train') ?? '';
-    if (!splits.has(split)) splits.set(split, []);
-    splits.get(split)!.push(file);
-  }
+  const splits = Map.groupBy(files, ({ path }) => {
+    const [, name] = SPLIT.exec(relative(place, path)) ?? [];
+    return name?.toLowerCase().replace('training', 'train') ?? '';
+  });
   const train = splits.get('train');
   const [heldOut, ...unused] = HELD_OUT.map((name) => splits.get(name)).filter((files) => files !== undefined);
   if (train === undefined || heldOut === undefined || (!isPlain && splits.has(''))) {
