@@ -2,7 +2,6 @@ import { configError } from '../../src/support/errors.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskOf } from '../tasks/tasks.ts';
-import type { DataSpec } from './data-source.ts';
 import type { Dataset } from './dataset.ts';
 
 /** Returns the task from the manifest, or by default the data set's task. Throws CONFIG_INVALID if the two conflict. */
@@ -20,11 +19,6 @@ export function taskForData({ task }: Pick<Manifest, 'task'>, dataset: Dataset):
   const weights = classWeights === 'balanced' ? balancedWeights(dataset, classes) : classWeights;
   const scale = name === 'regression' ? dataset.preparation?.scale?.map(({ deviation }) => deviation) : undefined;
   return taskOf({ name, ...settings, classWeights: weights, scale: scale?.length ? scale : undefined });
-}
-
-/** Extracts the manifest fields that select and locate the data. */
-export function dataFieldsOf({ data, task }: Pick<Manifest, 'data' | 'task'>): DataSpec {
-  return { ...data, task: task?.name };
 }
 
 /** Returns class weights that give every class the same total weight, with a mean sample weight of 1. */

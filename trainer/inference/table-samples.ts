@@ -8,7 +8,7 @@ import { openShards } from '../data/tables/open-rows.ts';
 import { type ReadColumns, readColumns } from '../data/tables/read-columns.ts';
 import type { TablePreparation } from '../data/tables/table-preparation.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
-import { columnNamed, rowWriter } from '../data/tables/table-samples.ts';
+import { rowWriter } from '../data/tables/table-samples.ts';
 import { targetReader } from '../data/tables/table-target.ts';
 import { valueWarnings } from '../data/tables/value-warnings.ts';
 import type { Usage } from '../formats/mur/usage.ts';
@@ -89,7 +89,7 @@ async function openRows(
 
 /** Returns a reader of the target column (null if the table has none) and a note on targets that cannot be scored. */
 function tableTargets(table: ReadColumns, name: string, { outputs, scale = [] }: Usage['preparation']) {
-  const column = columnNamed(table.columns, name);
+  const column = columnFinder(table.columns)(name);
   const [numbers] = scale;
   if (column === null) return { valueIn: null, notes: [] };
   const target = numbers ? { classes: null, scale: numbers } : { classes: [...(outputs ?? [])], scale: null };

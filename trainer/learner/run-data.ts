@@ -1,5 +1,4 @@
 import type { DataSpec } from '../data/data-source.ts';
-import { dataFieldsOf } from '../data/task-for-data.ts';
 import type { Container } from '../formats/mur/container.ts';
 import { referenceOf } from '../inference/usage-of.ts';
 import type { Manifest } from '../manifest.ts';
@@ -16,7 +15,7 @@ export function runDataOf(
 ): DataSpec {
   const keeps = start !== null && manifest.start?.keepsPreprocessing;
   const modelInputs = modelSpecOf(manifest.model.topology).inputShape.reduce((product, side) => product * side, 1);
-  return { ...dataFieldsOf(manifest), modelInputs, ...(keeps && { reference: referenceOf(start) }) };
+  return { ...manifest.data, task: manifest.task?.name, modelInputs, ...(keeps && { reference: referenceOf(start) }) };
 }
 
 /** Returns the entries of `data.paths` that a peer trains on. With more of them than peers, each pools several. */

@@ -55,11 +55,7 @@ export async function findPairs(disk: Disk, { files, folder }: FileSet): Promise
   // If there are only test arrays, as with `data.testPath`, they are the whole data set.
   const train = forTraining ?? heldOut;
   const test = forTraining === null ? null : heldOut;
-  if (train === null)
-    throw unknown(
-      folder,
-      arrays.map(({ array }) => array),
-    );
+  if (train === null) throw unknown(folder, arrays);
   for (const { samples, targets } of test === null ? [train] : [train, test]) {
     if (samples.shape[0] === targets.shape[0]) continue;
     const problem = `${samples.name} has ${samples.shape[0]} samples, but ${targets.name} has ${targets.shape[0]}`;
@@ -100,8 +96,8 @@ function refuseFurtherSamples(folder: string, { samples }: ArrayPair, left: read
   throw unreadable(folder, 'arrays', problem, 'concatenate the arrays, or save the file without the others');
 }
 
-function unknown(folder: string, arrays: readonly StoredArray[]): MurmurError {
-  const found = arrays.map(({ name, shape }) => `${name} [${shape.join(', ')}]`).slice(0, 8);
+function unknown(folder: string, arrays: readonly NamedArray[]): MurmurError {
+  const found = arrays.map(({ array: { name, shape } }) => `${name} [${shape.join(', ')}]`).slice(0, 8);
   const problem = `cannot identify the samples and targets by name (found ${found.join(', ') || 'no arrays'})`;
   return unreadable(folder, 'arrays', problem, 'name the arrays x_train, y_train, x_test and y_test, or x and y');
 }

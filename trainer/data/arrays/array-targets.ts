@@ -39,11 +39,10 @@ export interface ArrayTargets {
 export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayTargets {
   const [first] = arrays as [NpyArray];
   const size = sizeOf(first);
-  const all = arrays.flatMap(({ values }) => [values]);
   if (task === 'regression') return regressionTargets(arrays, size);
   if (size > 1) return vectorTargets(arrays, size, task);
   const different = new Set<number | string>();
-  for (const values of all) {
+  for (const { values } of arrays) {
     for (let at = 0; at < values.length && different.size <= MAX_CLASSES; at++) different.add(values[at]!);
   }
   const isClass = [...different].every(

@@ -1,8 +1,6 @@
 import { imageFormat, SUPPORTED_FORMATS } from './image-formats.ts';
 import type { RenderedImage, Rendering } from './raster.ts';
 
-export { imageFormat };
-
 /** Decodes an image file. On failure, throws an `Error` whose message is meant to follow the file name ("is empty"). */
 export type DecodeImage = (content: Uint8Array, rendering?: Rendering) => RenderedImage;
 

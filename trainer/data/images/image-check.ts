@@ -1,6 +1,5 @@
 import { seededRandom } from '../../../src/support/random.ts';
 import { type DataLoss, requireSmallLosses } from '../data-loss.ts';
-import type { CheckedImages } from './checked-images.ts';
 import type { Image } from './image.ts';
 import type { ImageListing } from './image-folder.ts';
 import { SUPPORTED_FORMATS } from './image-formats.ts';
@@ -22,6 +21,18 @@ const UNREADABLE: Cause = {
   reason: 'that cannot be decoded',
   hint: `save them again as ${SUPPORTED_FORMATS}, or remove them`,
 };
+
+/** The images of one split, of which few enough are unreadable. */
+export interface CheckedImages {
+  readonly files: readonly ImageFile[];
+  /**
+   * Decodes an image. If it is unreadable, decodes the next one of its class instead, so that all peers keep the same
+   * samples in the same places.
+   *
+   * @throws DATA_MISSING if too many have turned out to be unreadable
+   */
+  openOrReplace(index: number): Image;
+}
 
 /** Finds the unreadable images of a data set, before and during training, and refuses if too much is lost. */
 export class ImageCheck {

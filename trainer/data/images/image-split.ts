@@ -1,6 +1,6 @@
 import type { Split } from '../dataset.ts';
-import type { CheckedImages } from './checked-images.ts';
 import { type Image, withChannels } from './image.ts';
+import type { CheckedImages } from './image-check.ts';
 import { resized } from './resize.ts';
 
 /**

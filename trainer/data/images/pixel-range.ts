@@ -44,16 +44,9 @@ function whiteOf({ file, pixels }: SplitPixels): number {
   throw unreadable(file, 'pixels', `the values range from 0 to ${brightest} instead of 0 to ${WHITE}`, hint);
 }
 
-/** Copies `count` bytes from `bytes[from]` to `into[offset]`, scaling them from [0, `white`] to [0, 1]. */
-export function scaleBytes(
-  bytes: Uint8Array,
-  from: number,
-  count: number,
-  into: Float32Array,
-  offset: number,
-  white = 255,
-): void {
+/** Copies `count` bytes from `bytes[from]` to `into[offset]`, scaling them from [0, 255] to [0, 1]. */
+export function scaleBytes(bytes: Uint8Array, from: number, count: number, into: Float32Array, offset: number): void {
   const pixels = into.subarray(offset, offset + count);
   pixels.set(bytes.subarray(from, from + count));
-  divide(pixels, white);
+  divide(pixels, WHITE);
 }

@@ -45,16 +45,22 @@ export function columnFinder<T extends { readonly name: string }>(columns: reado
   };
 }
 
+/** Like `columnFinder`, but returns the position of the column among `names`. */
+export function positionFinder(names: readonly string[]): (name: string) => number | null {
+  const find = columnFinder(names.map((name, index) => ({ name, index })));
+  return (name) => find(name)?.index ?? null;
+}
+
 /**
  * Maps column positions to the types in `data.columns`. Throws CONFIG_INVALID for a name that the table does not have.
  */
 export function resolveColumnTypes(names: readonly string[], types: ColumnTypes = {}): Map<number, ColumnType> {
-  const find = columnFinder(names.map((name, index) => ({ name, index })));
+  const positionOf = positionFinder(names);
   return new Map(
     Object.entries(types).map(([name, type]) => {
-      const column = find(name);
-      if (column === null) throw unknownColumn('data.columns', name, names);
-      return [column.index, type];
+      const position = positionOf(name);
+      if (position === null) throw unknownColumn('data.columns', name, names);
+      return [position, type];
     }),
   );
 }

@@ -4,11 +4,11 @@ import { type DataFields, type SourceContext, usedSamples } from '../data-source
 import { missingShardsNote } from '../records/shards.ts';
 import { SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { type ChosenRows, readChosenRows } from './chosen-rows.ts';
+import { positionFinder } from './column-types.ts';
 import { openShards } from './open-rows.ts';
 import { labelColumnOfImages } from './pixel-table.ts';
 import { splitsOf } from './table-files.ts';
 import type { TableRows } from './table-rows.ts';
-import { columnNamed } from './table-samples.ts';
 import { type LabeledRows, targetColumn } from './table-target.ts';
 
 /** The chosen rows of a file, and what the whole file loses. */
@@ -34,9 +34,8 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   const path = splits.train[0]!;
   const rows = await openShards(context.disk, splits.train);
   requireNoImages(path, rows, fields.target);
-  const { index, note } = targetOf(rows, fields);
+  const { index, notes } = targetOf(rows, fields);
   const name = rows.names[index]!;
-  const notes = [...note];
   let test: FilePart | null = null;
   for (const shards of [splits.test, splits.validation].filter(({ length }) => length > 0)) {
     if (test !== null) {
@@ -91,15 +90,11 @@ function requireNoImages(path: string, { names, imageColumns = [] }: TableRows, 
   throw configError('data.kind', problem, hint);
 }
 
-function targetOf(rows: TableRows, fields: DataFields): { index: number; note: string[] } {
+function targetOf(rows: TableRows, fields: DataFields): { index: number; notes: string[] } {
   const labelColumn = rows.headed || fields.target !== undefined ? null : labelColumnOfImages(rows.head);
-  if (labelColumn !== null)
-    return {
-      index: labelColumn,
-      note: [`using column ${labelColumn + 1} as the target and the other columns as pixels`],
-    };
-  const { index, note } = targetColumn(rows, fields);
-  return { index, note: note === null ? [] : [note] };
+  if (labelColumn === null) return targetColumn(rows, fields);
+  const note = `using column ${labelColumn + 1} as the target and the other columns as pixels`;
+  return { index: labelColumn, notes: [note] };
 }
 
 /** Reads a test file. Returns null if it has no targets, as is usual in competitions. */
@@ -111,12 +106,8 @@ async function readTest(
 ): Promise<FilePart | null> {
   const path = shards[0]!;
   const rows = await openShards(disk, shards);
-  const target = columnNamed(
-    rows.names.map((name) => ({ name })),
-    name,
-  );
-  if (target === null) return null;
-  const index = rows.names.indexOf(target.name);
+  const index = positionFinder(rows.names)(name);
+  if (index === null) return null;
   const choice = { target: index, train: 0, test: count, seed: 0, holdsOut: false };
   const chosen = await readChosenRows(path, rows, choice);
   return chosen.labeled === 0 ? null : { ...chosen, column: chosen.table.columns[index]!, rows: chosen.test };

@@ -44,11 +44,6 @@ export function rowWriter(table: FileColumns, { columns }: TablePreparation): Ro
   };
 }
 
-/** Finds a column by name, ignoring case, spaces and punctuation. Returns null if there is none. */
-export function columnNamed<T extends { readonly name: string }>(columns: readonly T[], name: string): T | null {
-  return columnFinder(columns)(name);
-}
-
 function columnWriter(table: FileColumns, column: Column | null, prepared: PreparedColumn): RowWriter {
   if (column === null) {
     const names = table.columns.map(({ name }) => name).join(', ');

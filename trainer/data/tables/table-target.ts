@@ -3,7 +3,7 @@ import type { DataFields } from '../data-source.ts';
 import { type Reference, unknownClass } from '../reference.ts';
 import { type CellFormat, POINT, parseCell } from './cells.ts';
 import { Column } from './column.ts';
-import { type ColumnType, columnFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
+import { type ColumnType, positionFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
 import { type FileColumns, inferFormat, majorityFormat, requireNumbers } from './infer-format.ts';
 import type { TargetDistance } from './integer-codes.ts';
 import { hasLeadingZeros, textsIn } from './prepare-columns.ts';
@@ -48,31 +48,29 @@ export interface TargetOptions {
   readonly isNamed: boolean;
 }
 
-/** Selects the target column. If the choice is a guess, `note` explains it. Throws CONFIG_INVALID. */
+/** Selects the target column. If the choice is a guess, a note explains it. Throws CONFIG_INVALID. */
 export function targetColumn(
   rows: TableRows,
   { target, columns }: Pick<DataFields, 'target' | 'columns'>,
-): { index: number; note: string | null } {
+): { index: number; notes: string[] } {
   const { names } = rows;
   if (target !== undefined) {
-    const found = columnFinder(names.map((name, index) => ({ name, index })))(target);
-    const index = found?.index ?? names.findIndex((name) => name.toLowerCase() === target.trim().toLowerCase());
+    const found = positionFinder(names)(target);
+    const index = found ?? names.findIndex((name) => name.toLowerCase() === target.trim().toLowerCase());
     if (index < 0) throw unknownColumn('data.target', target, names);
-    return { index, note: null };
+    return { index, notes: [] };
   }
   const types = resolveColumnTypes(names, columns);
   const usual = names.flatMap((name, at) => (USUAL_NAMES.test(name) && types.get(at) !== 'drop' ? [at] : []));
-  if (usual.length === 1) return { index: usual[0]!, note: null };
+  if (usual.length === 1) return { index: usual[0]!, notes: [] };
   const indexes = new Set(rows.indexColumns);
   const index = names.findLastIndex((_, at) =>
     types.has(at) ? types.get(at) !== 'drop' : !indexes.has(at) && !looksLikeIndex(rows, at),
   );
   if (index < 0) throw invalid('every column is an index or is dropped', 'set data.target to the column to predict');
   const which = index === names.length - 1 ? 'the last column' : 'the last column that is not an index or dropped';
-  return {
-    index,
-    note: `using ${names[index]} as the target because it is ${which}; set data.target to choose another`,
-  };
+  const note = `using ${names[index]} as the target because it is ${which}; set data.target to choose another`;
+  return { index, notes: [note] };
 }
 
 function looksLikeIndex({ names, head }: TableRows, at: number): boolean {

@@ -22,9 +22,8 @@ export async function findText(
   disk: Disk,
   place: string,
   field: string,
-  textField?: string,
 ): Promise<Pick<TextFiles, 'train' | 'heldOut' | 'notes'>> {
-  const { train, heldOut, notes, losses, heldOutLosses } = await locateText(disk, place, field, textField);
+  const { train, heldOut, notes, losses, heldOutLosses } = await locateText(disk, place, field);
   const lost = [...losses, ...heldOutLosses].filter(({ count }) => count > 0);
   return { train, heldOut, notes: [...notes, ...lossMessages({ losses: lost })] };
 }

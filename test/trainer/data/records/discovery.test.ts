@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { kindsAt } from '../../../../trainer/data/load.ts';
-import { findText } from '../../../../trainer/data/text/text-files.ts';
+import { locateText } from '../../../../trainer/data/text/text-files.ts';
 import { type Files, jsonLines, openFiles, parquet, treeDisk } from './open-files.ts';
 
 const card = {
@@ -18,7 +18,7 @@ const csv = (from: number, to: number) =>
 const documents = (...texts: string[]) => jsonLines(texts.map((text, id) => ({ id, text })));
 
 async function textOf(files: Files, field?: string): Promise<(string | undefined)[]> {
-  const { train, heldOut } = await findText(treeDisk(files), '/data', 'data.path', field);
+  const { train, heldOut } = await locateText(treeDisk(files), '/data', 'data.path', field);
   return [train, heldOut].map((split) => split?.map((file) => file.read(0, file.size)).join(''));
 }
 
