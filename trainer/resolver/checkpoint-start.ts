@@ -3,7 +3,7 @@ import { openCheckpoint, verifyCheckpoint } from '../../peer/checkpoint/checkpoi
 import { isTrainable, trainableLayout } from '../../src/config/variable-layout.ts';
 import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure } from '../../src/support/errors.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
 import { contentOfFile } from '../../src/support/spool.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
@@ -12,7 +12,7 @@ import { loadDataset } from '../data/load.ts';
 import type { Container } from '../formats/mur/container.ts';
 import { usageOfData } from '../learner/model-file.ts';
 import { runDataOf } from '../learner/run-data.ts';
-import { type InitialWeights, openStart, readStart, startValues } from '../learner/start-values.ts';
+import { type InitialWeights, openStart, readStart, startValues, trainableValues } from '../learner/start-values.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { savedManifestOf } from '../upgrade-manifest.ts';
 
@@ -39,7 +39,7 @@ export async function readCheckpointAsStart(path: string, assumed: InitialWeight
     if (!isFailure(error)) throw error;
     const problem = `cannot use the checkpoint ${path} (${error.message})`;
     const hint = 'keep the model, seed and start file of the run that wrote it, or start from its .mur file';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'start', problem, hint });
+    throw configError('start', problem, hint);
   }
 }
 
@@ -67,8 +67,7 @@ async function tensorsOf(checkpoint: Checkpoint, origin: InitialWeights): Promis
   const tensors = layout.tensors.map(({ offset, size }) => initial.subarray(offset, offset + size));
   const trained = tensors.filter((_, index) => isTrainable(layout.tensors[index]!));
   const { tensors: slots, size } = trainableLayout(layout);
-  const start = new Int32Array(size);
-  for (const [index, { offset }] of slots.entries()) start.set(trained[index]!, offset);
+  const start = trainableValues(initial, layout);
   const values = new Int32Array(size);
   const sum = checkpoint.openSum({ parameters: size, hashSeed: origin.seed, start });
   for (const block of sum.blocks()) values.set(block.values, block.offset);

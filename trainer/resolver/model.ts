@@ -1,6 +1,6 @@
-import { access } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { foldedLike } from '../compression/model/fold-norms.ts';
 import { refuseHuggingFaceModel } from '../formats/interchange/hugging-face.ts';
@@ -74,7 +74,7 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
     const found = await shapes();
     return isText(found) ? textTopologyOf(source, found) : topologyOf(source, found);
   }
-  const file = await modelFile(source, workingFolder);
+  const file = modelFile(source, workingFolder);
   if (file === null) return topologyOf(source);
   const { name, topology } = await modelIn(file);
   return { name, topology: scenario.newHead ? withOutputs(topology, (await shapes()).outputShape.at(-1)!) : topology };
@@ -94,16 +94,12 @@ function isText({ outputShape }: DataShapes): boolean {
 }
 
 /** The file that a scenario's `model` refers to, or null if it is the name of a built-in model. */
-export async function modelFile(source: string, workingFolder: string): Promise<string | null> {
+export function modelFile(source: string, workingFolder: string): string | null {
   const path = resolve(workingFolder, source);
-  const isThere = await access(path).then(
-    () => true,
-    () => false,
-  );
-  if (isThere) return path;
+  if (existsSync(path)) return path;
   if (!/[/\\]|\.json$/i.test(source)) return null;
   const hint = `use a TensorFlow.js model.json, the output of Keras's model.to_json(), or one of ${zooNames.join(', ')}`;
-  throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem: `${path} does not exist`, hint });
+  throw configError('model', `${path} does not exist`, hint);
 }
 
 /** Returns the script's model, calling its factory function if it has one. Throws CONFIG_INVALID. */
@@ -118,6 +114,6 @@ export async function buildModel(
     return (source as (...given: DataShapes[]) => BuiltModel)(...given);
   } catch (error) {
     const problem = `the model function threw ${scriptProblem(error, null)}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'model', problem, hint: 'fix it in the scenario' });
+    throw configError('model', problem, 'fix it in the scenario');
   }
 }

@@ -1,6 +1,7 @@
-import { realpath, stat } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { dirname, isAbsolute, relative, resolve, sep } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { statsOf } from '../../runner/local/file-stamps.ts';
+import { configError } from '../../src/support/errors.ts';
 import { dataSourceOf } from '../data/data-sources.ts';
 import { isDownloaded } from '../data/load.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
@@ -28,11 +29,12 @@ export async function withChosenData(fetched: Data, choices: DataChoices): Promi
   if (data.path === null && dataSourceOf(data.kind).files !== null) {
     const hint = 'pass --data with the path of your copy';
     if (fetched.path !== null || !isDownloaded(data))
-      throw invalid('--data', `the run trains on ${data.kind} files`, hint);
-    if (!choices.download) throw invalid('--data', `the run trains on ${data.kind}`, `${hint}, or allow --download`);
+      throw configError('--data', `the run trains on ${data.kind} files`, hint);
+    if (!choices.download)
+      throw configError('--data', `the run trains on ${data.kind}`, `${hint}, or allow --download`);
   }
   if (testPath !== undefined && choices.testData === undefined) {
-    throw invalid('--test-data', 'the run has a shared test set', 'pass --test-data with the path of your copy');
+    throw configError('--test-data', 'the run has a shared test set', 'pass --test-data with the path of your copy');
   }
   await requireTokenizerBesideData(data);
   return choices.testData === undefined ? data : { ...data, testPath: resolve(choices.testData) };
@@ -41,22 +43,13 @@ export async function withChosenData(fetched: Data, choices: DataChoices): Promi
 /** The tokenizer's path is part of the run's digest, so it cannot be replaced. It must lead into the data folder. */
 async function requireTokenizerBesideData({ tokens, path }: Data): Promise<void> {
   if (tokens === undefined || tokens === 'characters' || tokens === 'bytes' || path === null) return;
-  const isFile = (file: string) =>
-    stat(file).then(
-      (found) => found.isFile(),
-      () => false,
-    );
-  const folder = await realpath((await isFile(path)) ? dirname(path) : path).catch(() => path);
+  const folder = await realpath(statsOf(path)?.isFile() ? dirname(path) : path).catch(() => path);
   for (const candidate of tokenizerCandidates(tokens, path)) {
-    if (!(await isFile(candidate))) continue;
+    if (!statsOf(candidate)?.isFile()) continue;
     const inside = relative(folder, await realpath(candidate));
     if (inside.split(sep)[0] !== '..' && !isAbsolute(inside)) return;
     break;
   }
   const problem = `the run reads the tokenizer ${tokens}, which is not in the folder of your data`;
-  throw invalid('--data', problem, 'put it there, or get the manifest and start with murmur peer');
-}
-
-function invalid(field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  throw configError('--data', problem, 'put it there, or get the manifest and start with murmur peer');
 }

@@ -1,4 +1,5 @@
 import { MurmurError } from '../../../src/support/errors.ts';
+import { joinPieces } from '../../../src/support/spool.ts';
 
 export type Numbers = Uint8Array | Float32Array | Float64Array;
 
@@ -45,7 +46,7 @@ const kinds: Readonly<Record<string, readonly [read: Kind, held: 'bytes' | 'floa
   i4: [(view, at, isLittle) => view.getInt32(at, isLittle), 'doubles'],
   u8: [(view, at, isLittle) => Number(view.getBigUint64(at, isLittle)), 'doubles'],
   i8: [(view, at, isLittle) => Number(view.getBigInt64(at, isLittle)), 'doubles'],
-  f2: [(view, at, isLittle) => halfFloat(view.getUint16(at, isLittle)), 'floats'],
+  f2: [(view, at, isLittle) => view.getFloat16(at, isLittle), 'floats'],
   f4: [(view, at, isLittle) => view.getFloat32(at, isLittle), 'floats'],
   f8: [(view, at, isLittle) => view.getFloat64(at, isLittle), 'floats'],
 };
@@ -138,7 +139,7 @@ export class NpyElements {
   }
 
   take(piece: Uint8Array): void {
-    const bytes = this.#pending.length === 0 ? piece : joined(this.#pending, piece);
+    const bytes = this.#pending.length === 0 ? piece : joinPieces([this.#pending, piece]);
     const whole = Math.min(Math.floor(bytes.length / this.#bytes), this.#needed - this.#taken);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     if (this.#isFortran) {
@@ -210,21 +211,6 @@ function textAt(view: DataView, from: number, bytes: number, form: 'little' | 'b
     if (letter !== 0) codePoints.push(letter > 0x10ffff ? 0xfffd : letter);
   }
   return String.fromCodePoint(...codePoints);
-}
-
-function halfFloat(bits: number): number {
-  const sign = bits & 0x8000 ? -1 : 1;
-  const exponent = (bits >> 10) & 31;
-  const fraction = bits & 1023;
-  if (exponent === 31) return fraction === 0 ? sign * Number.POSITIVE_INFINITY : Number.NaN;
-  return sign * (exponent === 0 ? fraction * 2 ** -24 : (1024 + fraction) * 2 ** (exponent - 25));
-}
-
-export function joined(first: Uint8Array, second: Uint8Array): Uint8Array<ArrayBuffer> {
-  const all = new Uint8Array(first.length + second.length);
-  all.set(first);
-  all.set(second, first.length);
-  return all;
 }
 
 function unreadableType(file: string, type: string): MurmurError {

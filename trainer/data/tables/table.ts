@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
@@ -16,7 +16,7 @@ import { isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
 import { lossesOf, requireAllClasses } from './row-losses.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
 import { tableFiles } from './table-files.ts';
-import type { NumberColumn, PreparedColumn, TablePreparation } from './table-preparation.ts';
+import type { NumberColumn, TablePreparation } from './table-preparation.ts';
 import { inputsOf, type RowWriter, rowWriter } from './table-samples.ts';
 import { type LabeledRows, type Target, targetAsIn, targetDistance, targetOf, targetReader } from './table-target.ts';
 import { targetWarnings, valueWarnings } from './value-warnings.ts';
@@ -109,11 +109,10 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
 function sharedColumns(train: LabeledRows, { columns }: TablePreparation, reference: Reference): PreparedColumns {
   const { table, column: target } = train;
   const find = columnFinder(table.columns);
-  const inputs = new Map<Column | null, PreparedColumn[]>();
-  for (const each of columns) inputs.set(find(each.name), [...(inputs.get(find(each.name)) ?? []), each]);
+  const inputs = Map.groupBy(columns, ({ name }) => find(name));
   if (inputs.has(target)) {
     const problem = `${quoted(target.name)} is an input of ${describeReference(reference)}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.target', problem, hint: 'choose another column' });
+    throw configError('data.target', problem, 'choose another column');
   }
   const summaries = table.columns.flatMap((column): ColumnSummary[] => {
     if (column === target) return [];
@@ -143,7 +142,7 @@ function requireNoLostCategories(site: LabeledRows, shared: readonly ColumnSumma
     if (!hasCategories(column, site.rows)) continue;
     const problem = `${quoted(name)} has categories in ${site.table.file}, but too few of them repeat in the shared file in data.testPath`;
     const hint = 'set the column to "category" to use it, or else to "drop"';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'data.columns', problem, hint });
+    throw configError('data.columns', problem, hint);
   }
 }
 
