@@ -88,7 +88,7 @@ test('the target is confirmed only if the model is accurate and small at the sam
 });
 
 describe('an evaluation is due', () => {
-  test.each([{ strategy: 'all-reduce' }, { staleness: 1 }] as const)(
+  test.each([{ strategy: 'all-reduce' }, { strategy: 'partial', staleness: 1 }] as const)(
     'at the same time for peers that wait for each other: %o',
     (exchange) => {
       for (const shard of [0, 3]) {

@@ -1,4 +1,3 @@
-import { PLAIN_SGD } from '../../support/manifest.ts';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname } from 'node:path';
@@ -10,6 +9,7 @@ import { resolveScenario, type ScenarioDefinition } from '../../../trainer/resol
 import { ignoredSettingsWarnings } from '../../../trainer/resolver/ignored-settings.ts';
 import { manifestOf, requireData } from '../../../trainer/resolver/manifest.ts';
 import { failureOf } from '../../support/failures.ts';
+import { PLAIN_SGD } from '../../support/manifest.ts';
 
 let folder: string;
 beforeAll(async () => {
