@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { bytesOf } from '../../peer/accumulator/region.ts';
 import { PROBE_VALUES } from '../../protocols/tensors/messages.ts';
+import { asBytes } from '../../src/support/bytes.ts';
 import { configError, type MurmurError } from '../../src/support/errors.ts';
 import { type ModelTensor, shapeText } from '../sidecar/model-layout.ts';
 import type { LoopTensor } from './loop-tensors.ts';
@@ -90,7 +90,7 @@ export async function describeTensor({ name, shape, role, outputAxis, read }: Lo
 }
 
 async function checksumOf({ read }: LoopTensor): Promise<string> {
-  const bytes = bytesOf(await read());
+  const bytes = asBytes(await read());
   return createHash('sha256').update(bytes).digest('base64');
 }
 

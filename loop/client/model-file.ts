@@ -1,8 +1,9 @@
 import { resolve } from 'node:path';
 import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
-import { asBytes, type FloatType, isFloatType, toFloats } from '../../src/formats/mur/named/floats.ts';
+import { type FloatType, isFloatType, toFloats } from '../../src/formats/mur/named/floats.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
 import type { StoredBlock } from '../../src/formats/mur/named/named-file.ts';
+import { asBytes } from '../../src/support/bytes.ts';
 import { configError } from '../../src/support/errors.ts';
 import { openNamedModelFile, writeNamedModelFile } from '../../src/system/named-model-file.ts';
 import { shapeText } from '../sidecar/model-layout.ts';

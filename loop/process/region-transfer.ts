@@ -1,7 +1,8 @@
-import { bytesOf, regionOf } from '../../peer/accumulator/region.ts';
+import { regionOf } from '../../peer/accumulator/region.ts';
 import { type Collected, entryCountOf } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES, entriesIn, requireFiniteWeights } from '../../peer/sync/loop-weights.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
+import { asBytes } from '../../src/support/bytes.ts';
 import type { CreateSpool, Spool } from '../../src/support/spool.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
 import type { RequestOf } from './messages.ts';
@@ -28,7 +29,7 @@ export class RegionTransfer {
     else if (region === 'loaded') loaded.upload(values, offset);
     else if (region === 'declined') weights.takeBack(values, offset);
     else if (region === 'variates') variates!.upload(values, offset, ranks!);
-    else if (region === 'replica') evaluation.region(region).set(bytesOf(values), values.BYTES_PER_ELEMENT * offset);
+    else if (region === 'replica') evaluation.region(region).set(asBytes(values), values.BYTES_PER_ELEMENT * offset);
     else await this.#store(region, values, offset);
   }
 
@@ -58,7 +59,7 @@ export class RegionTransfer {
     const layout = tensors.layouts[region];
     if (region === 'start') requireFiniteWeights(layout, values, offset);
     if (offset === 0) this.#content = this.#createSpool();
-    this.#content!.set(bytesOf(values), values.BYTES_PER_ELEMENT * offset);
+    this.#content!.set(asBytes(values), values.BYTES_PER_ELEMENT * offset);
     if (offset + values.length === layout.size) tensors.regions[region] = await regionOf(this.#content!, weights.pool);
   }
 
@@ -71,7 +72,7 @@ export class RegionTransfer {
     else {
       const isShared = region === 'constants' || region === 'buffers';
       const content = isShared ? tensors.regions[region]!.content : evaluation.region(region);
-      content.readInto(bytesOf(into), into.BYTES_PER_ELEMENT * offset);
+      content.readInto(asBytes(into), into.BYTES_PER_ELEMENT * offset);
     }
   }
 }

@@ -49,8 +49,3 @@ export async function regionOf(content: Spool, pool: JobPool): Promise<Region> {
   const isMapped = pieces.every((piece) => piece !== null);
   return { content, digest: isMapped ? await pool.call(digestJob, pieces) : digestJob.run(piecesOf(content)) };
 }
-
-/** Returns the memory of an array as bytes, in this machine's byte order. */
-export function bytesOf({ buffer, byteOffset, byteLength }: Float32Array): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, byteLength);
-}

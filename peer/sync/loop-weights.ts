@@ -7,10 +7,11 @@ import type { RowScaling } from '../../src/kernels/vectors.ts';
 import { adviseHugePages } from '../../src/kernels/workspace.ts';
 import { chunksOf, type Range } from '../../src/sum/delta.ts';
 import { SLICE_SIZE, type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
+import { asBytes } from '../../src/support/bytes.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { Accumulator } from '../accumulator/accumulator.ts';
-import { bytesOf, type Region } from '../accumulator/region.ts';
+import type { Region } from '../accumulator/region.ts';
 import { type Collected, collectEntries, type SparsePiece } from './collect-entries.ts';
 import { type Destination, deliver, type Finishing, handOutJob } from './hand-out.ts';
 import type { ReplicaPhase } from './replica-schedule.ts';
@@ -333,14 +334,14 @@ export class LoopWeights {
 
   #readStart(offset: number, chunk: Float32Array): Float32Array {
     if (this.#start === null) return chunk.fill(0);
-    this.#start().content.readInto(bytesOf(chunk), Float32Array.BYTES_PER_ELEMENT * offset);
+    this.#start().content.readInto(asBytes(chunk), Float32Array.BYTES_PER_ELEMENT * offset);
     return chunk;
   }
 }
 
 /** Whether two arrays are bitwise equal. Stops at the first difference. */
 export function isSame(chunk: Float32Array, other: Float32Array): boolean {
-  return Buffer.compare(bytesOf(chunk), bytesOf(other)) === 0;
+  return Buffer.compare(asBytes(chunk), asBytes(other)) === 0;
 }
 
 export function isZero(chunk: Float32Array): boolean {

@@ -11,11 +11,12 @@ export function leb128(value: number): number[] {
 
 /** Returns whether two arrays are identical byte for byte. */
 export function sameBits(a: Uint8Array | Float32Array, b: Uint8Array | Float32Array): boolean {
-  return a === b || (a.byteLength === b.byteLength && Buffer.compare(bytesIn(a), bytesIn(b)) === 0);
+  return a === b || (a.byteLength === b.byteLength && Buffer.compare(asBytes(a), asBytes(b)) === 0);
 }
 
-function bytesIn(view: Uint8Array | Float32Array): Uint8Array {
-  return view instanceof Uint8Array ? view : new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+/** Returns a view of the same memory. */
+export function asBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
 /** Returns the little-endian bytes of a 32-bit array. On little-endian machines the result shares its memory. */

@@ -6,7 +6,7 @@ import type { Sidecar } from '../../loop/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLimits } from '../../loop/sidecar/sidecar-config.ts';
 import type { SyncPlan } from '../../loop/sidecar/syncing/loop-sync.ts';
 import { relativeStep, sampleIndex } from '../../peer/accumulator/guards/step-size.ts';
-import { bytesOf, RegionWriter } from '../../peer/accumulator/region.ts';
+import { RegionWriter } from '../../peer/accumulator/region.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
@@ -21,6 +21,7 @@ import { type CompressionOptions, planCompression } from '../../src/compression/
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import { addScaled } from '../../src/kernels/elementwise.ts';
 import type { Range } from '../../src/sum/delta.ts';
+import { asBytes } from '../../src/support/bytes.ts';
 import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
 import type { Spool } from '../../src/support/spool.ts';
@@ -270,7 +271,7 @@ export class SimulatedLoop {
     const result = await this.sidecar.finish(timeoutMs, sharesData);
     if (result.report.model !== 'own') this.#download((offset, count) => this.sidecar.weights.final(offset, count));
     this.buffer[0] = this.#load('buffers');
-    if (tensors.layouts.buffers.size > 1) tensors.regions.buffers!.content.readInto(bytesOf(this.weights), 4);
+    if (tensors.layouts.buffers.size > 1) tensors.regions.buffers!.content.readInto(asBytes(this.weights), 4);
     await this.sidecar.stop();
     return result;
   }
@@ -278,7 +279,7 @@ export class SimulatedLoop {
   async evaluate(score: () => Scores | Promise<Scores>, weight = 1, timeoutMs: number | null = null): Promise<Pooled> {
     const { evaluation } = this.sidecar;
     evaluation.prepare(this.#untrained);
-    evaluation.region('replica').set(Buffer.concat([this.weights, this.buffer].map(bytesOf)), 0);
+    evaluation.region('replica').set(Buffer.concat([this.weights, this.buffer].map(asBytes)), 0);
     if (await this.sidecar.beginEvaluation(timeoutMs)) this.#readModel(evaluation.region('evaluated'));
     const scores = await score();
     this.#readModel(evaluation.region('replica'));
@@ -299,8 +300,8 @@ export class SimulatedLoop {
   }
 
   #readModel(region: Spool): void {
-    region.readInto(bytesOf(this.weights), 0);
-    region.readInto(bytesOf(this.buffer), this.weights.byteLength);
+    region.readInto(asBytes(this.weights), 0);
+    region.readInto(asBytes(this.buffer), this.weights.byteLength);
   }
 
   #descend(): void {
@@ -429,13 +430,13 @@ export class SimulatedLoop {
 
   #store(region: RegionName, values: Float32Array): void {
     const writer = new RegionWriter(new MemorySpool());
-    writer.append(bytesOf(values));
+    writer.append(asBytes(values));
     this.sidecar.tensors.regions[region] = writer.finish();
   }
 
   #load(region: RegionName): number {
     const value = new Float32Array(1);
-    this.sidecar.tensors.regions[region]!.content.readInto(bytesOf(value), 0);
+    this.sidecar.tensors.regions[region]!.content.readInto(asBytes(value), 0);
     return value[0]!;
   }
 }

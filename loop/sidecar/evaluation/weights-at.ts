@@ -1,10 +1,10 @@
 import type { Accumulator } from '../../../peer/accumulator/accumulator.ts';
-import { bytesOf } from '../../../peer/accumulator/region.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../../../peer/sync/loop-weights.ts';
 import { decodeFrame, decodeUpdate } from '../../../protocols/updates/frame.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { LogEntry, UpdateLog } from '../../../src/sum/update-log.ts';
 import type { VersionVector } from '../../../src/sum/version-vector.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { Spool } from '../../../src/support/spool.ts';
 
@@ -34,7 +34,7 @@ export function* writeWeightsAt(source: WeightSource, vector: VersionVector, int
   try {
     for (let offset = 0; offset < layout.size; offset += CHUNK_VALUES) {
       const chunk = weights.shared(offset, Math.min(CHUNK_VALUES, layout.size - offset));
-      into.set(bytesOf(chunk), chunk.BYTES_PER_ELEMENT * offset);
+      into.set(asBytes(chunk), chunk.BYTES_PER_ELEMENT * offset);
       yield;
     }
   } finally {

@@ -1,6 +1,7 @@
-import { bytesOf, type Region } from '../../../peer/accumulator/region.ts';
+import type { Region } from '../../../peer/accumulator/region.ts';
 import type { RegionDescription } from '../../../protocols/tensors/messages.ts';
 import { concatenate } from '../../../src/sum/tensor-layout.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 import { type ModelTensor, shapeText } from '../model-layout.ts';
 
 /** The constants of one peer. */
@@ -49,7 +50,7 @@ function valuesOf({ regions, constants }: SiteConstants, { name, shape }: ModelT
   const placed = concatenate(regions.constants.tensors).tensors.find((tensor) => tensor.name === name);
   if (placed === undefined || shapeText(placed.shape) !== shapeText(shape)) return null;
   const values = new Float32Array(placed.size);
-  constants.content.readInto(bytesOf(values), values.BYTES_PER_ELEMENT * placed.offset);
+  constants.content.readInto(asBytes(values), values.BYTES_PER_ELEMENT * placed.offset);
   return values;
 }
 

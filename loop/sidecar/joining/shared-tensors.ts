@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { bytesOf, type Region, RegionWriter } from '../../../peer/accumulator/region.ts';
+import { type Region, RegionWriter } from '../../../peer/accumulator/region.ts';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
 import type { Network } from '../../../protocols/network.ts';
 import type { BestScore, FinalDigests } from '../../../protocols/status/messages.ts';
@@ -14,6 +14,7 @@ import type {
 import { fetchDescription, fetchRegion } from '../../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { concatenate, type Placed, type TensorLayout } from '../../../src/sum/tensor-layout.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { MemorySpool } from '../../../src/support/memory-spool.ts';
 import { type CreateSpool, piecesOf, sectionOf } from '../../../src/support/spool.ts';
@@ -169,7 +170,7 @@ export class SharedTensors {
         tensor.probe.map((_, k) => values[Math.floor((k * values.length) / length)]!),
       );
       const writer = new RegionWriter(new MemorySpool());
-      writer.append(bytesOf(values));
+      writer.append(asBytes(values));
       return { source: writer.finish(), offset: 0, size: tensor.size };
     });
     this.regions.constants = this.#assemble(parts);

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { bytesOf } from '../../../peer/accumulator/region.ts';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
 import { CHUNK_VALUES, type LoopWeights } from '../../../peer/sync/loop-weights.ts';
 import { hasOtherReplicas } from '../../../peer/sync/replica-schedule.ts';
@@ -11,6 +10,7 @@ import {
   REFRESHES,
   recoverySteps,
 } from '../../../src/compression/schedule.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { LoopSchedule } from '../loop-schedule.ts';
 
@@ -114,7 +114,7 @@ export class LoopCompression {
     for (let offset = 0; offset < this.#parameters; offset += CHUNK_VALUES) {
       const values = weights.final(offset, Math.min(CHUNK_VALUES, this.#parameters - offset));
       for (let i = 0; i < values.length; i++) zeros += +(values[i] === 0);
-      hash.update(bytesOf(values));
+      hash.update(asBytes(values));
       await pause();
     }
     return {

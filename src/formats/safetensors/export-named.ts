@@ -1,4 +1,5 @@
-import { asBytes, type FloatType, fromFloats } from '../mur/named/floats.ts';
+import { asBytes } from '../../support/bytes.ts';
+import { type FloatType, fromFloats } from '../mur/named/floats.ts';
 import { type NamedHeader, type NamedTensor, namesOf } from '../mur/named/header.ts';
 import type { StoredBlock } from '../mur/named/named-file.ts';
 import { safetensorsHeader } from './write-safetensors.ts';

@@ -1,5 +1,5 @@
 import type { Layout } from '../../config/variable-layout.ts';
-import { asBytes } from '../mur/named/floats.ts';
+import { asBytes } from '../../support/bytes.ts';
 import { byteLengthOf, type NamedTensor } from '../mur/named/header.ts';
 
 /** The tensor data is aligned to this many bytes so that it can be memory-mapped. */

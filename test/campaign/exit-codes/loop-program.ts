@@ -3,7 +3,7 @@ import { joinThrough, type SidecarHost } from '../../../loop/client/join-swarm.t
 import { slotsInMemory } from '../../../loop/simulator/simulate-loop.ts';
 import { VirtualSidecar } from '../../../loop/simulator/virtual-sidecar.ts';
 import { virtualStorage } from '../../../loop/simulator/virtual-storage.ts';
-import { bytesOf } from '../../../peer/accumulator/region.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 import { useCpuBackend } from '../../support/cpu-backend.ts';
 import { type DrawnJob, LARGE_FACTOR, STEPS } from './draw-job.ts';
 import { Perceptron } from './perceptron.ts';
@@ -56,7 +56,7 @@ async function train(job: DrawnJob, process: Process, network: Perceptron, model
     if (site === 0 && swarm.steps === job.stopAtStep) await swarm.stop();
   }
   await swarm.finish();
-  await disk.replace(MODEL_FILE, bytesOf(model.read()));
+  await disk.replace(MODEL_FILE, asBytes(model.read()));
   return 0;
 }
 

@@ -1,8 +1,8 @@
 import type { Pooled } from '../../../loop/sidecar/evaluation/loop-evaluation.ts';
 import type { SidecarResult } from '../../../loop/sidecar/finishing/loop-ending.ts';
-import { bytesOf } from '../../../peer/accumulator/region.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../../src/sum/origin.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
 import type { DrawnLoops } from './draw-loops.ts';
 import type { LoopModel } from './loop-model.ts';
@@ -84,7 +84,7 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
     const first = finished[0]!.loop;
     for (const { loop, result } of finished) {
       if (!result.isComplete) yield `${loop.name} is not complete`;
-      const isEqual = Buffer.compare(bytesOf(loop.weights), bytesOf(first.weights)) === 0;
+      const isEqual = Buffer.compare(asBytes(loop.weights), asBytes(first.weights)) === 0;
       if (!isEqual || loop.buffer[0] !== first.buffer[0] || loop.constant !== first.constant) {
         yield `${loop.name} and ${first.name} hold different models`;
       }

@@ -5,7 +5,7 @@ import { loadBestModel } from '../../../loop/sidecar/evaluation/best-model-file.
 import type { Pooled } from '../../../loop/sidecar/evaluation/loop-evaluation.ts';
 import { restorationOf } from '../../../loop/sidecar/evaluation/scored-tensors.ts';
 import { modelLayoutOf, tensorsSchema } from '../../../loop/sidecar/model-layout.ts';
-import { bytesOf } from '../../../peer/accumulator/region.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 import { MemorySpool } from '../../../src/support/memory-spool.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
@@ -127,7 +127,7 @@ test('a best model is not mixed with a tensor that it lacks, unless that is loca
     tensorsSchema.parse([{ name, role, shape: [1], precision: 'float32', probe: [] }])[0]!;
   const model = modelLayoutOf([tensor('w', 'trainable')]);
   const content = new MemorySpool();
-  content.set(bytesOf(Float32Array.of(1)), 0);
+  content.set(asBytes(Float32Array.of(1)), 0);
   const kept = { purpose: '', sites: [], untrained: [], content };
   const namesWith = (role: string) =>
     restorationOf(kept, { tensors: [tensor('late', role)], changed: ['late'] }, model, undefined)?.names;
@@ -199,7 +199,7 @@ test.each([1, 2])('a best model of version %i opens, unless it is truncated', as
   const { sites, content } = (await load(file))!;
   expect([sites, content.subarray(0, 99)]).toEqual([
     [{ shard: 0, weight: 3, loss: 0.5 }],
-    bytesOf(Float32Array.of(1, 2, 3)),
+    asBytes(Float32Array.of(1, 2, 3)),
   ]);
   for (const length of [0, 20, file.length - 1])
     await expect(load(file.subarray(0, length))).rejects.toThrow('corrupt');

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { SidecarResult } from '../../../loop/sidecar/finishing/loop-ending.ts';
 import { partialResult } from '../../../loop/sidecar/finishing/partial-result.ts';
 import { PARTITION_PARAMETERS } from '../../../peer/accumulator/accumulator-host.ts';
-import { bytesOf } from '../../../peer/accumulator/region.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { failureOf } from '../../support/failures.ts';
@@ -27,7 +27,7 @@ function expectOneModel(loops: readonly SimulatedLoop[], results: readonly Sidec
   expect(results.map(({ isComplete }) => isComplete)).not.toContain(false);
   expect(new Set(results.map(({ report }) => report.fingerprint)).size).toBe(1);
   for (const { weights, buffer, constant } of loops) {
-    expect(Buffer.compare(bytesOf(weights), bytesOf(loops[0]!.weights))).toBe(0);
+    expect(Buffer.compare(asBytes(weights), asBytes(loops[0]!.weights))).toBe(0);
     expect([buffer[0], constant]).toEqual([loops[0]!.buffer[0], loops[0]!.constant]);
   }
 }

@@ -3,10 +3,10 @@ import { productOf } from '../../../compression/named/geometry.ts';
 import { largestInteger } from '../../../compression/quantizers/group-wise.ts';
 import type { TensorCoder } from '../../../compression/tensor-coders/tensor-coder.ts';
 import { shortestCode, tensorCoder } from '../../../compression/tensor-coders/tensor-coders.ts';
-import { leb128 } from '../../../support/bytes.ts';
+import { asBytes, leb128 } from '../../../support/bytes.ts';
 import type { ByteStream } from '../byte-stream.ts';
 import { invalidContainer, maxPayloadBytes } from '../format.ts';
-import { asBytes, type FloatType, fromFloats, isFloatType, toFloats, wordsOf } from './floats.ts';
+import { type FloatType, fromFloats, isFloatType, toFloats, wordsOf } from './floats.ts';
 import { type BlockShape, ELEMENT_BYTES } from './header.ts';
 import { dequantize, recoverIntegers, type ScaledIntegers } from './integers.ts';
 

@@ -1,4 +1,5 @@
 import { toHalf } from '../../../entropy-coding/half.ts';
+import { asBytes } from '../../../support/bytes.ts';
 import type { Dtype } from './header.ts';
 
 /** The types that may be stored compressed. */
@@ -12,10 +13,6 @@ export function isFloatType(dtype: Dtype): dtype is FloatType {
 export function wordsOf({ buffer, byteOffset, length }: Uint8Array, dtype: FloatType): Uint32Array | Uint16Array {
   if (dtype === 'F32') return new Uint32Array(buffer, byteOffset, length / 4);
   return new Uint16Array(buffer, byteOffset, length / 2);
-}
-
-export function asBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
 export function toFloats(bytes: Uint8Array, dtype: FloatType): Float32Array {

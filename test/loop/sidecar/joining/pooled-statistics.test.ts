@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { SharedTensors, type TensorHolder } from '../../../../loop/sidecar/joining/shared-tensors.ts';
 import { type ModelTensor, modelLayoutOf } from '../../../../loop/sidecar/model-layout.ts';
-import { bytesOf, RegionWriter } from '../../../../peer/accumulator/region.ts';
+import { RegionWriter } from '../../../../peer/accumulator/region.ts';
+import { asBytes } from '../../../../src/support/bytes.ts';
 import { MemorySpool } from '../../../../src/support/memory-spool.ts';
 
 /** A model with one weight, one frozen value, and the statistics of one feature. */
@@ -25,7 +26,7 @@ function siteOf(mean: number, variance: number, samples: number): SharedTensors 
     ['constants', [7, mean, variance]],
   ] as const) {
     const writer = new RegionWriter(new MemorySpool());
-    writer.append(bytesOf(Float32Array.from(values)));
+    writer.append(asBytes(Float32Array.from(values)));
     tensors.regions[region] = writer.finish();
   }
   return tensors;
@@ -37,7 +38,7 @@ function holderOf(tensors: SharedTensors): TensorHolder {
 
 function constantsOf({ regions }: SharedTensors): number[] {
   const values = new Float32Array(3);
-  regions.constants!.content.readInto(bytesOf(values), 0);
+  regions.constants!.content.readInto(asBytes(values), 0);
   return [...values];
 }
 
