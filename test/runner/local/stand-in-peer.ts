@@ -14,7 +14,7 @@ const { values } = parseArgs({
   options: {
     json: { type: 'boolean' },
     run: { type: 'string' },
-    replicas: { type: 'string' },
+    models: { type: 'string' },
     data: { type: 'string' },
     'local-rank': { type: 'string' },
     'local-size': { type: 'string' },
