@@ -10,7 +10,7 @@ import { accuracyOf, faultKinds, runWithFault } from './faulty-peer.ts';
 const SEEDS = Number(process.env['MURMUR_DIVERGENCE_SEEDS'] ?? 4);
 
 const exchanges = [
-  ['a pinned plan', { density: 0.05 }],
+  ['a pinned plan', { strategy: 'partial', density: 0.05 }],
   ['the default exchange', {}],
 ] as const;
 
@@ -49,7 +49,7 @@ test.each([
   { strategy: 'ad-psgd' },
   { strategy: 'consgd' },
   { topology: 'gossip' },
-  { untrusted: true },
+  { strategy: 'partial', untrusted: true },
   { strategy: 'adaptive' },
   { strategy: 'adaptive', untrusted: true },
 ] as const)('with the exchange %j, a diverging peer stops alone', async (exchange) => {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { type StrategyName, strategies, strategyNamed } from '../../peer/strategies/registry.ts';
+import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
+import { strategies, strategyNamed } from '../../peer/strategies/registry.ts';
 import type { VirtualSwarmResult } from '../../runner/simulator/virtual-swarm.ts';
 import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import { runVirtualSwarm, type TrainerSwarmInit } from '../support/trainer-swarm.ts';
@@ -39,9 +40,9 @@ test.each([...strategies.keys()])(
   '%s trains, and all peers finish with equal shared weights',
   { tags: 'slow' },
   async (strategy) => {
-    const { defaults, fixed, isShared } = strategyNamed(strategy);
+    const { defaults, isShared } = strategyNamed(strategy);
     const { reports, replicas, events } = await swarm({
-      exchange: { ...fourPeers.exchange, ...defaults, ...fixed, strategy: strategy as StrategyName },
+      exchange: resolveExchange({ ...fourPeers.exchange, ...defaults, strategy }),
     });
     for (const report of reports) {
       expect(report.fingerprintHolds).toBe(true);

@@ -1,7 +1,5 @@
 /** @module-tag slow */
-
 import { afterAll, expect, test, vi } from 'vitest';
-import { allReduce } from '../../peer/strategies/baselines/synchronous.ts';
 import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
 import { type AllReduceResult, allReduceAlgorithms } from '../../protocols/reduce/all-reduce.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
@@ -12,7 +10,7 @@ const { dataset, samples } = digits({ train: 1_000, test: 200 }, 100);
 const { manifest, compute } = await prepared({
   ...fourPeers,
   name: 'sums',
-  exchange: { ...allReduce.fixed, strategy: 'all-reduce' },
+  exchange: { strategy: 'all-reduce' },
   limits: { samples: samplesOf(50) },
 });
 afterAll(() => compute.dispose());
