@@ -57,11 +57,11 @@ test('the linear regression example finds the true weights on every peer', { tag
   expect(stdout).toBe('2 -3 0.5 1 -1 4 0 1.5\n'.repeat(4));
 });
 
-test.each(['partial', 'all-reduce'])(
-  'a custom learner trains with %s, to the same bits each time',
+test.each([definition.exchange!, { strategy: 'all-reduce' }])(
+  'a custom learner trains with $strategy, to the same bits each time',
   { tags: 'slow' },
-  async (strategy) => {
-    const run = () => simulate({ ...definition, exchange: { ...definition.exchange, strategy } });
+  async (exchange) => {
+    const run = () => simulate({ ...definition, exchange });
     const [first, second] = await run();
     expect(plain(first!.tensors)).toEqual(optimum);
     expect(second!.tensors).toEqual(first!.tensors);
