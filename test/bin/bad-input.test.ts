@@ -122,7 +122,7 @@ describe('murmur peer refuses', () => {
     ['text.json', /--run: text.json is not JSON; pass the manifest.json/],
     [
       'version.json',
-      /--run: version.json has format version 1, but this murmur reads versions 2 and 3; run murmur plan again/,
+      /--run: version.json has format version 1, but this murmur reads versions 2, 3, 4; run murmur plan again/,
     ],
   ])('the manifest %s', (file, message) => expectRefusal(['peer', '--run', file, ...listen], message));
 
