@@ -1,6 +1,7 @@
+import { isUtf8 } from 'node:buffer';
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { detectEncoding, type TextEncoding } from '../../../src/support/decode-text.ts';
+import { detectEncoding, ENCODING_HEAD_BYTES, type TextEncoding } from '../../../src/support/decode-text.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { fileChunks, unreadable } from '../read-file.ts';
 
@@ -18,11 +19,13 @@ export async function tableEncoding(file: LargeFile): Promise<TextEncoding> {
     size += chunk.length;
     if (size >= HEAD_BYTES) break;
   }
-  // An accent at the very end of a file would pass for the start of a UTF-8 character.
-  const head = Buffer.concat(size < HEAD_BYTES ? [...chunks, Buffer.from('\n')] : chunks);
-  const encoding = detectEncoding(head, 'windows-1252');
-  if (encoding === 'windows-1252' && isMostlyUtf8(head)) throw invalid(file, 'the file is UTF-8 but has invalid bytes');
-  return encoding;
+  const head = Buffer.concat(chunks);
+  const encoding = detectEncoding(head.subarray(0, ENCODING_HEAD_BYTES));
+  // The head of a longer file may end inside a character.
+  const end = size < HEAD_BYTES ? size : head.findLastIndex((byte) => byte < 0x80) + 1;
+  if (encoding !== 'utf-8' || isUtf8(head.subarray(0, end))) return encoding;
+  if (isMostlyUtf8(head)) throw invalid(file, 'the file is UTF-8 but has invalid bytes');
+  return 'windows-1252';
 }
 
 /**
@@ -35,7 +38,7 @@ export async function* fileText(file: LargeFile, encoding?: TextEncoding): Async
   let decoder: InstanceType<typeof TextDecoder> | null = null;
   try {
     for await (const bytes of fileBytes(file)) {
-      decoder ??= new TextDecoder(encoding ?? detectEncoding(bytes), { fatal: true });
+      decoder ??= new TextDecoder(encoding ?? detectEncoding(bytes.subarray(0, ENCODING_HEAD_BYTES)), { fatal: true });
       const text = decoder.decode(bytes, { stream: true });
       if (encoding === 'windows-1252' && UNDEFINED_BYTES.test(text)) {
         throw invalid(file, 'the file is neither Unicode nor Windows-1252');

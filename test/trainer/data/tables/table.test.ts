@@ -87,11 +87,30 @@ describe('a table', () => {
     expect(dataset.preparation?.outputs).toContain('café');
   });
 
+  it('is read as Windows-1252 if its first accents happen to be valid UTF-8', async () => {
+    const body = written().replace(/.*\n/, '');
+    const text = written().replace('apple', 'CAFÉ®') + body.repeat(50) + body.replaceAll('apple', 'Äpfel');
+    const dataset = await openTable(new Uint8Array(Buffer.from(text, 'latin1')));
+    expect(dataset.preparation?.outputs).toEqual(['CAFÉ®', 'apple', 'pear', 'Äpfel']);
+  });
+
   it('is read as Windows-1252 if its only accents come late', async () => {
     const body = written().replace(/.*\n/, '');
     const text = written() + body.repeat(2 ** 19 / body.length) + body.replaceAll('apple', 'Äpfel');
     const dataset = await openTable(new Uint8Array(Buffer.from(text, 'latin1')));
     expect(dataset.preparation?.outputs).toEqual(['apple', 'pear', 'Äpfel']);
+  });
+
+  it('is read as UTF-8 if a character straddles the end of its first 4 MiB', async () => {
+    const label = 'é'.repeat(100);
+    const bytes = Buffer.from(`id,label\n${`1,${label}\n2,pear\n`.repeat(20_000)}`);
+    expect(bytes.subarray(2 ** 22 - 1, 2 ** 22 + 1).toString()).toBe('é');
+    expect((await openTable(new Uint8Array(bytes))).preparation?.outputs).toEqual(['pear', label]);
+  });
+
+  it('is not read as UTF-16 if an early cell is padded with a zero byte', async () => {
+    const dataset = await openTable(`city,a,label\n${'Bern\0,1,apple\nOslo,2,pear\n'.repeat(10)}`);
+    expect(dataset.preparation?.outputs).toEqual(['apple', 'pear']);
   });
 
   it.each([
