@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { drawSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { readGivenKey, readRunKey } from '../../runner/keys/run-key.ts';
+import { MAX_COPY_BYTES } from '../../runner/launch/uploads.ts';
 import { FIRST_PORT } from '../../runner/local/launcher-environment.ts';
 import { hostsOfPeers } from '../../runner/ssh/hosts-file.ts';
 import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
-import { MAX_COPY_BYTES } from '../../runner/ssh/uploads.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { configError } from '../../src/support/errors.ts';

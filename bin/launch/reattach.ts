@@ -3,11 +3,11 @@
 import { Command } from 'commander';
 import { quote } from 'shlex';
 import type { PeerMetrics } from '../../runner/events/run-metrics.ts';
+import { latestLaunch } from '../../runner/launch/launch-record.ts';
 import { formatLogged } from '../../runner/results/summary/logged-values.ts';
 import { describeLost, isFetched } from '../../runner/ssh/collect.ts';
 import { describeFullDisk, type FollowedHost } from '../../runner/ssh/followed-host.ts';
-import { latestLaunch } from '../../runner/ssh/launch-record.ts';
-import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import type { LaunchedRun } from '../../runner/ssh/ssh-launch.ts';
 import { formatCount, formatList } from '../../src/support/format.ts';
 import { exitStatus } from '../exit-status.ts';
 import { columns, printNotice } from '../output.ts';

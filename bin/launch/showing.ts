@@ -1,5 +1,5 @@
 import { LiveView } from '../../runner/results/sinks/live-view.ts';
-import type { LaunchedRun } from '../../runner/ssh/launched-run.ts';
+import type { LaunchedRun } from '../../runner/ssh/ssh-launch.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { printNotice } from '../output.ts';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { scriptWorkload } from '../../loop/results/script-workload.ts';
-import { FILES } from '../../runner/ssh/agent/protocol.ts';
-import { LaunchedRun, type OpenWorkload } from '../../runner/ssh/launched-run.ts';
+import { FILES } from '../../runner/launch/host/protocol.ts';
+import { LaunchedRun, type OpenWorkload } from '../../runner/ssh/ssh-launch.ts';
 import { trainerWorkload } from '../../trainer/results/trainer-workload.ts';
 import { readManifest } from '../../trainer/run/manifest-file.ts';
 

@@ -1,4 +1,5 @@
 import type { PeerMetrics, RunMetrics } from '../../runner/events/run-metrics.ts';
+import { CLEAN_CODES } from '../../runner/launch/host/protocol.ts';
 import { JOIN_HINT } from '../../runner/local/never-joined.ts';
 import type { Mismatch } from '../../runner/results/logs/one-run.ts';
 import { peersOfOneRun } from '../../runner/results/logs/one-run.ts';
@@ -11,7 +12,6 @@ import type { SimulatedSetup } from '../../runner/results/summary/simulation-lin
 import { exitText } from '../../runner/results/summary/summary-lines.ts';
 import type { Column, EndedProcess, LaunchRules, Workload } from '../../runner/results/workload.ts';
 import { INTERRUPTED } from '../../runner/results/workload.ts';
-import { CLEAN_CODES } from '../../runner/ssh/agent/protocol.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatCount, formatList, formatQuantity } from '../../src/support/format.ts';

@@ -1,7 +1,7 @@
 import { relative } from 'node:path';
+import { sourceDigest } from '../../runner/launch/host/check-script.ts';
+import type { LaunchedWorkload } from '../../runner/launch/launched-workload.ts';
 import { localModules } from '../../runner/local/local-modules.ts';
-import { sourceDigest } from '../../runner/ssh/agent/check-script.ts';
-import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
 import { RESUMED_VARIABLE } from '../../src/system/supervision.ts';
 import { RUN_PLACEHOLDER } from '../process/loop-options.ts';
 import { copyVariables } from '../script/copy-environments.ts';

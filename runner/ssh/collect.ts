@@ -3,12 +3,12 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatList, formatQuantity } from '../../src/support/format.ts';
 import { DRAFT_PREFIX } from '../../src/system/disk.ts';
-import { FILES, isRelativePath } from './agent/protocol.ts';
+import { FILES, isRelativePath } from '../launch/host/protocol.ts';
+import { journalOf } from '../launch/launch-record.ts';
+import { writeLogs } from '../launch/merged-logs.ts';
+import { reasonOf } from '../launch/remote-folder.ts';
 import type { FollowedHost } from './followed-host.ts';
-import { journalOf } from './launch-record.ts';
-import { HOSTS_FOLDER, type LaunchedRun } from './launched-run.ts';
-import { writeLogs } from './merged-logs.ts';
-import { reasonOf } from './remote-folder.ts';
+import { HOSTS_FOLDER, type LaunchedRun } from './ssh-launch.ts';
 
 /** Decides which files of a host's folder are results, and where they belong on the launcher. */
 

@@ -1,7 +1,7 @@
 import { configError, type MurmurError } from '../../src/support/errors.ts';
 import { formatList } from '../../src/support/format.ts';
+import type { LaunchedPeer } from '../launch/launched-peer.ts';
 import type { FollowedHost } from './followed-host.ts';
-import type { LaunchedPeer } from './launched-peer.ts';
 
 /** Peers that all listen connect within seconds. They report a missing one after 10 or 20. */
 export const CONNECT_SECONDS = 30;

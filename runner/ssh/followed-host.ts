@@ -1,13 +1,13 @@
 import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { MurmurError } from '../../src/support/errors.ts';
+import type { Frame } from '../launch/frames.ts';
+import { type Entry, entrySchema, type ReadyHost } from '../launch/host/protocol.ts';
+import type { RemoteFolder } from '../launch/remote-folder.ts';
+import type { RemoteProcess } from '../launch/remote-process.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
-import { type Entry, entrySchema, type ReadyHost } from './agent/protocol.ts';
-import type { Frame } from './frames.ts';
 import { followScript, type HostRequest } from './host-scripts.ts';
-import type { RemoteFolder } from './remote-folder.ts';
-import type { RemoteProcess } from './remote-process.ts';
 
 const RECONNECT_MS = 2_000;
 

@@ -1,8 +1,8 @@
 /** The sh scripts that start, follow and stop a host's agent. See `framedScript` for the functions that they call. */
 import { OLDEST_NODE } from '../../src/version.ts';
-import { findNode } from './agent/find-node.ts';
-import { FILES, type Job } from './agent/protocol.ts';
-import { quoted } from './shell-words.ts';
+import { findNode } from '../launch/find-node.ts';
+import { FILES, type Job } from '../launch/host/protocol.ts';
+import { quoted } from '../launch/shell-words.ts';
 
 /** One poll sends at most this much of the journal, so that heartbeats go on. */
 const POLL_BYTES = 2 ** 22;

@@ -6,16 +6,16 @@ import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { OLDEST_NODE } from '../../src/version.ts';
-import { FILES, type Job } from './agent/protocol.ts';
+import { FILES, type Job } from '../launch/host/protocol.ts';
+import { journalOf, type LaunchRecord } from '../launch/launch-record.ts';
+import type { LaunchedWorkload } from '../launch/launched-workload.ts';
+import { RemoteFolder, type UploadOptions } from '../launch/remote-folder.ts';
+import { agentModule, packageArchive } from '../launch/uploads.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { runStartScript, startScript } from './host-scripts.ts';
-import { journalOf, type LaunchRecord } from './launch-record.ts';
-import type { LaunchedRun } from './launched-run.ts';
-import type { LaunchedWorkload } from './launched-workload.ts';
 import { type PlacedHost, peerStarts } from './placement.ts';
-import { RemoteFolder, type UploadOptions } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
-import { agentModule, packageArchive } from './uploads.ts';
+import type { LaunchedRun } from './ssh-launch.ts';
 
 const PROGRESS_INTERVAL_MS = 5_000;
 /** What an earlier launch has left in a folder for its own agent. */

@@ -1,11 +1,11 @@
 /** Lists and removes what launches have left on a host. */
 import { posix } from 'node:path';
-import { FILES } from './agent/protocol.ts';
+import { FILES } from '../launch/host/protocol.ts';
+import { HOST_FOLDER } from '../launch/launch-record.ts';
+import { HAS_CHECKPOINTS } from '../launch/remote-folder.ts';
+import { quoted } from '../launch/shell-words.ts';
 import { BOOT_ID, RUNNING, RUNS_FOLDER } from './host-scripts.ts';
-import { HOST_FOLDER } from './launch-record.ts';
-import { HAS_CHECKPOINTS } from './remote-folder.ts';
 import type { RemoteHost } from './remote-host.ts';
-import { quoted } from './shell-words.ts';
 
 const PACKAGES_FOLDER = `"\${XDG_CACHE_HOME:-$HOME/.cache}/murmuration/packages"`;
 const PACKAGE = /^\/(.*\/)?murmuration\/packages\/\w[\w.+-]*$/;

@@ -1,14 +1,14 @@
 import { rm } from 'node:fs/promises';
 import { waitUntil } from '../../src/support/notifier.ts';
+import { createLaunchFolder, type LaunchFolderInit, markStarted, recordLaunch } from '../launch/launch-folder.ts';
+import { hostFolderName, randomLaunchId } from '../launch/launch-record.ts';
+import type { RemoteFolder } from '../launch/remote-folder.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { HostSetup, type HostSetupInit } from './host-setup.ts';
-import { createLaunchFolder, type LaunchFolderInit, markStarted, recordLaunch } from './launch-folder.ts';
-import { hostFolderName, randomLaunchId } from './launch-record.ts';
-import type { LaunchedRun } from './launched-run.ts';
 import { moveStates, placeShards } from './place-shards.ts';
-import type { RemoteFolder } from './remote-folder.ts';
 import { findReplacements, moveHost } from './replace-hosts.ts';
 import { requireSameCode } from './same-code.ts';
+import type { LaunchedRun } from './ssh-launch.ts';
 
 export interface LaunchInit extends LaunchFolderInit, Omit<HostSetupInit, 'id' | 'isResumed'> {
   /** The host of each peer. */

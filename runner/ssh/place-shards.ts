@@ -1,10 +1,11 @@
 /** Decides which host trains each shard, and brings the shards' checkpoints there. */
+
+import type { LaunchRecord } from '../launch/launch-record.ts';
+import { type RemoteFolder, reasonOf } from '../launch/remote-folder.ts';
 import { type Assignment, assignShards } from './assign-shards.ts';
-import type { LaunchRecord } from './launch-record.ts';
-import type { LaunchedRun } from './launched-run.ts';
-import { type RemoteFolder, reasonOf } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
 import { prepareResume } from './resume.ts';
+import type { LaunchedRun } from './ssh-launch.ts';
 import { copyState, findStates } from './stored-states.ts';
 
 interface PlacementInit extends Pick<LaunchRecord, 'ssh' | 'timeoutSeconds' | 'state'> {

@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
-import { FILES, multiaddrOf, type PeerStart, pathFromHome, type ReadyHost } from './agent/protocol.ts';
+import { FILES, multiaddrOf, type PeerStart, pathFromHome, type ReadyHost } from '../launch/host/protocol.ts';
+import type { LaunchedWorkload } from '../launch/launched-workload.ts';
 import { splitPort } from './hosts-file.ts';
-import type { LaunchedWorkload } from './launched-workload.ts';
 
 /** The most that a peer accepts. */
 const MAX_JOIN_ADDRESSES = 64;

@@ -3,10 +3,10 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
-import { type Frame, framedScript } from './frames.ts';
+import { type Frame, framedScript } from '../launch/frames.ts';
+import { type RemoteEnd, RemoteProcess } from '../launch/remote-process.ts';
+import { quoted } from '../launch/shell-words.ts';
 import { splitPort } from './hosts-file.ts';
-import { type RemoteEnd, RemoteProcess } from './remote-process.ts';
-import { quoted } from './shell-words.ts';
 import { connectionArguments, shellArguments, sshAddressesOf } from './ssh-command.ts';
 
 /** How long a host may be silent before it counts as lost. */

@@ -1,8 +1,14 @@
+import {
+  hostFolderName,
+  type LaunchRecord,
+  RECORD_FILE,
+  randomLaunchId,
+  recordedHosts,
+} from '../launch/launch-record.ts';
 import { RunFolder } from '../local/run-folder.ts';
 import type { FollowedHost } from './followed-host.ts';
 import type { HostSetup } from './host-setup.ts';
-import { hostFolderName, type LaunchRecord, RECORD_FILE, randomLaunchId, recordedHosts } from './launch-record.ts';
-import type { LaunchedRun } from './launched-run.ts';
+import type { LaunchedRun } from './ssh-launch.ts';
 
 /** A lost host, and the name of the one that takes over its shards. */
 export interface Replacement {

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
+import { journalOf, type LaunchRecord } from '../launch/launch-record.ts';
+import { reasonOf } from '../launch/remote-folder.ts';
 import { withLock } from '../local/locks.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { restartScript } from './host-scripts.ts';
-import { journalOf, type LaunchRecord } from './launch-record.ts';
-import { reasonOf } from './remote-folder.ts';
 
 /** Starts an agent in a folder that has lost its files. Only the original launcher has them. */
 export type Reinstall = (host: FollowedHost) => Promise<void>;

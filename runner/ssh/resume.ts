@@ -1,11 +1,11 @@
 import { configError } from '../../src/support/errors.ts';
-import { FILES } from './agent/protocol.ts';
+import { FILES } from '../launch/host/protocol.ts';
+import { journalOf, withLaunchLock } from '../launch/launch-record.ts';
+import { reasonOf } from '../launch/remote-folder.ts';
 import { fetchResults } from './collect.ts';
 import type { FollowedHost } from './followed-host.ts';
-import { journalOf, withLaunchLock } from './launch-record.ts';
-import type { LaunchedRun } from './launched-run.ts';
-import { reasonOf } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
+import type { LaunchedRun } from './ssh-launch.ts';
 import { findStates, type StoredState } from './stored-states.ts';
 
 /**

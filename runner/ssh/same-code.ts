@@ -1,6 +1,6 @@
 import { configError } from '../../src/support/errors.ts';
 import { formatList } from '../../src/support/format.ts';
-import type { ReadyHost } from './agent/protocol.ts';
+import type { ReadyHost } from '../launch/host/protocol.ts';
 
 export interface Checkout extends Pick<ReadyHost, 'sources'> {
   readonly name: string;

@@ -3,10 +3,10 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { DRAFT_PREFIX } from '../../src/system/disk.ts';
-import { FILES, isRelativePath } from './agent/protocol.ts';
-import { RemoteFolder } from './remote-folder.ts';
+import { FILES, isRelativePath } from '../launch/host/protocol.ts';
+import { RemoteFolder } from '../launch/remote-folder.ts';
+import { quoted } from '../launch/shell-words.ts';
 import type { RemoteHost } from './remote-host.ts';
-import { quoted } from './shell-words.ts';
 
 /** Bounds the memory for a host's answer. */
 const MAX_FILES = 16 * MAX_PEERS;

@@ -1,9 +1,9 @@
 import { basename, posix, relative, resolve, sep } from 'node:path';
+import { FILES, pathFromHome } from '../../runner/launch/host/protocol.ts';
+import type { LaunchedWorkload } from '../../runner/launch/launched-workload.ts';
+import type { WorkingCopy } from '../../runner/launch/uploads.ts';
 import type { DataFingerprint } from '../../runner/local/data-fingerprint.ts';
 import { dataFingerprint } from '../../runner/local/data-fingerprint.ts';
-import { FILES, pathFromHome } from '../../runner/ssh/agent/protocol.ts';
-import type { LaunchedWorkload } from '../../runner/ssh/launched-workload.ts';
-import type { WorkingCopy } from '../../runner/ssh/uploads.ts';
 import type { BackendName } from '../../src/config/backends.ts';
 import { withoutSource } from '../../src/methods/method-code.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';

@@ -1,5 +1,5 @@
 import { rmSync, writeFileSync } from 'node:fs';
-import { FILES } from './protocol.ts';
+import { FILES } from '../../launch/host/protocol.ts';
 
 /** Enough for the last entries of a journal. */
 const SPARE_BYTES = 2 ** 20;

@@ -7,6 +7,16 @@ import { parseEvent } from '../../events/event-schema.ts';
 import type { EventSink } from '../../events/event-sink.ts';
 import type { ProcessEnd } from '../../events/run-metrics.ts';
 import { ThinnedSink } from '../../events/thinned-sink.ts';
+import { EventPipe } from '../../launch/host/event-pipe.ts';
+import {
+  CLEAN_CODES,
+  type Entry,
+  FILES,
+  type Invocation,
+  type Job,
+  multiaddrOf,
+  type PeerStart,
+} from '../../launch/host/protocol.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { machineShares } from '../../local/machine-shares.ts';
 import { neverJoined } from '../../local/never-joined.ts';
@@ -22,8 +32,6 @@ import {
 } from '../../local/supervisor.ts';
 import { exitText } from '../../results/summary/summary-lines.ts';
 import { reserveSpace } from './disk-space.ts';
-import { EventPipe } from './event-pipe.ts';
-import { CLEAN_CODES, type Entry, FILES, type Invocation, type Job, multiaddrOf, type PeerStart } from './protocol.ts';
 
 const POLL_INTERVAL_MS = 250;
 /** Time for a sidecar to deliver its last updates and write a checkpoint. */

@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, renameS
 import { dirname, join, resolve } from 'node:path';
 import { dataCacheFolder } from '../../../src/system/cache-folder.ts';
 import { BUILD } from '../../../src/version.ts';
-import { unpackArchive } from './archive.ts';
-import { which } from './check-script.ts';
-import { FILES } from './protocol.ts';
+import { unpackArchive } from '../../launch/host/archive.ts';
+import { which } from '../../launch/host/check-script.ts';
+import { FILES } from '../../launch/host/protocol.ts';
 
 const MODULE = 'dist/bin/murmur.js';
 

@@ -6,9 +6,9 @@ import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { RemoteFolder } from '../../../runner/ssh/remote-folder.ts';
+import { RemoteFolder } from '../../../runner/launch/remote-folder.ts';
+import { findNodeBeside, quoted, remotePath } from '../../../runner/launch/shell-words.ts';
 import { RemoteHost } from '../../../runner/ssh/remote-host.ts';
-import { findNodeBeside, quoted, remotePath } from '../../../runner/ssh/shell-words.ts';
 import { failureOf } from '../../support/failures.ts';
 
 const model = randomBytes(300_000);

@@ -1,6 +1,6 @@
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Workload } from '../results/workload.ts';
-import type { Invocation, Job, ReadyHost } from './agent/protocol.ts';
+import type { Invocation, Job, ReadyHost } from './host/protocol.ts';
 
 /** Where one peer of a launch runs. */
 export interface PeerPlacement {

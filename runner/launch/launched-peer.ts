@@ -1,5 +1,5 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
-import type { Entry } from './agent/protocol.ts';
+import type { Entry } from './host/protocol.ts';
 
 /** A restart after which the swarm had trained on fewer samples than before. */
 export interface Setback {

@@ -4,10 +4,10 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { sourceDigest } from '../../../runner/ssh/agent/check-script.ts';
-import { prepareProgram } from '../../../runner/ssh/agent/prepare-program.ts';
-import type { Job } from '../../../runner/ssh/agent/protocol.ts';
-import { importFromCopy } from '../../../runner/ssh/agent/python-imports.ts';
+import { sourceDigest } from '../../../runner/launch/host/check-script.ts';
+import { prepareProgram } from '../../../runner/launch/host/prepare-program.ts';
+import type { Job } from '../../../runner/launch/host/protocol.ts';
+import { importFromCopy } from '../../../runner/launch/host/python-imports.ts';
 import { PYTHON } from '../../run/python.ts';
 
 const { signal } = new AbortController();

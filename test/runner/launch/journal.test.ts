@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { COMPLETE_BYTES, Journal } from '../../../runner/ssh/agent/journal.ts';
-import type { Entry } from '../../../runner/ssh/agent/protocol.ts';
+import { COMPLETE_BYTES, Journal } from '../../../runner/launch/host/journal.ts';
+import type { Entry } from '../../../runner/launch/host/protocol.ts';
 
 const logged = (name: string, step: number): Entry => ({
   type: 'event',

@@ -4,9 +4,6 @@ import { posix } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { FILES } from './agent/protocol.ts';
-import { Download, MAX_DOWNLOAD_BYTES, saveLink } from './download.ts';
-import type { Frame } from './frames.ts';
 import {
   defineOurs,
   REFUSE_IF_RUNNING,
@@ -15,8 +12,11 @@ import {
   RUNNING,
   RUNS_FOLDER,
   SEND,
-} from './host-scripts.ts';
-import type { RemoteHost } from './remote-host.ts';
+} from '../ssh/host-scripts.ts';
+import type { RemoteHost } from '../ssh/remote-host.ts';
+import { Download, MAX_DOWNLOAD_BYTES, saveLink } from './download.ts';
+import type { Frame } from './frames.ts';
+import { FILES } from './host/protocol.ts';
 import { quoted } from './shell-words.ts';
 
 const FETCH_ATTEMPTS = 3;

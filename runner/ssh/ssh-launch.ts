@@ -6,14 +6,20 @@ import { formatCount } from '../../src/support/format.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { peerEventSchema } from '../events/event-schema.ts';
 import { type PeerMetrics, RunMetrics } from '../events/run-metrics.ts';
+import type { Entry } from '../launch/host/protocol.ts';
+import {
+  journalOf,
+  type LaunchRecord,
+  otherLauncher,
+  readLaunchRecord,
+  recordedHosts,
+} from '../launch/launch-record.ts';
+import { LaunchedPeer, type Setback } from '../launch/launched-peer.ts';
+import { RemoteFolder } from '../launch/remote-folder.ts';
 import { isPartial } from '../results/summary/summary.ts';
 import type { Workload } from '../results/workload.ts';
-import type { Entry } from './agent/protocol.ts';
 import { ConnectionWatch } from './connection-watch.ts';
 import { FollowedHost } from './followed-host.ts';
-import { journalOf, type LaunchRecord, otherLauncher, readLaunchRecord, recordedHosts } from './launch-record.ts';
-import { LaunchedPeer, type Setback } from './launched-peer.ts';
-import { RemoteFolder } from './remote-folder.ts';
 import { RemoteHost } from './remote-host.ts';
 import { type Reinstall, restartAgent } from './restart-agent.ts';
 

@@ -17,9 +17,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { packArchive, unpackArchive } from '../../../runner/ssh/agent/archive.ts';
-import { FILES } from '../../../runner/ssh/agent/protocol.ts';
-import { MAX_COPY_BYTES, workingCopyOf } from '../../../runner/ssh/uploads.ts';
+import { packArchive, unpackArchive } from '../../../runner/launch/host/archive.ts';
+import { FILES } from '../../../runner/launch/host/protocol.ts';
+import { MAX_COPY_BYTES, workingCopyOf } from '../../../runner/launch/uploads.ts';
 
 let root: string;
 beforeEach(() => {
@@ -96,7 +96,7 @@ test('an unpacking that was cut short neither keeps old code nor replaces saved 
   const unpack = (files: Record<string, string>) => {
     write(files);
     writeFileSync(join(root, FILES.copy), packArchive(workingCopyOf(join(root, 'from'), []).files));
-    const module = new URL('../../../runner/ssh/agent/working-copy.ts', import.meta.url).href;
+    const module = new URL('../../../runner/launch/host/working-copy.ts', import.meta.url).href;
     const script = `(await import('${module}')).unpackWorkingCopy(null)`;
     const loader = `--import=${pathToFileURL(createRequire(import.meta.url).resolve('tsx'))}`;
     return spawnSync(process.execPath, [loader, '--input-type=module', '--eval', script], { cwd: root }).status;

@@ -2,8 +2,8 @@
 import { rm } from 'node:fs/promises';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { createFreshFolder, RunFolder, safeFolderName } from '../local/run-folder.ts';
+import { LaunchedRun, type OpenWorkload } from '../ssh/ssh-launch.ts';
 import { LAUNCHING_FILE, type LaunchRecord, markLaunching, RECORD_FILE, RECORD_VERSION } from './launch-record.ts';
-import { LaunchedRun, type OpenWorkload } from './launched-run.ts';
 import type { LaunchedWorkload } from './launched-workload.ts';
 import { inheritEvents } from './merged-logs.ts';
 

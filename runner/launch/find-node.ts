@@ -1,5 +1,5 @@
-import { findNodeBeside, quoted, remotePath } from '../shell-words.ts';
-import type { Job } from './protocol.ts';
+import type { Job } from './host/protocol.ts';
+import { findNodeBeside, quoted, remotePath } from './shell-words.ts';
 
 /** Returns the lines of the start script that look for Node on the `PATH`, and where this program would have it. */
 export function findNode(program: Job['program']): string {

@@ -7,9 +7,9 @@ import { peerEventSchema } from '../events/event-schema.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { LineFile } from '../local/line-file.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
-import { entrySchema, FILES } from './agent/protocol.ts';
-import type { LaunchedRun } from './launched-run.ts';
-import { HOSTS_FOLDER } from './launched-run.ts';
+import type { LaunchedRun } from '../ssh/ssh-launch.ts';
+import { HOSTS_FOLDER } from '../ssh/ssh-launch.ts';
+import { entrySchema, FILES } from './host/protocol.ts';
 
 /** The events of the launches that a run has resumed. */
 const EARLIER_EVENTS = join(HOSTS_FOLDER, 'earlier.jsonl');

@@ -6,9 +6,9 @@ import ignore, { type Ignore } from 'ignore';
 import { detectEncoding } from '../../src/support/decode-text.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
-import { packArchive } from './agent/archive.ts';
-import { FILES } from './agent/protocol.ts';
-import { isEnvironment } from './agent/working-copy.ts';
+import { packArchive } from './host/archive.ts';
+import { FILES } from './host/protocol.ts';
+import { isEnvironment } from './host/working-copy.ts';
 
 export const MAX_COPY_BYTES = 250_000_000;
 export const MAX_COPY_FILES = 100_000;

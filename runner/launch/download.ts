@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { dirname } from 'node:path';
 import { backUpFile } from '../../src/system/backup.ts';
-import { isRelativePath } from './agent/protocol.ts';
+import { isRelativePath } from './host/protocol.ts';
 
 /** The largest model takes 1.5 GiB. A larger file stays on its host. */
 export const MAX_DOWNLOAD_BYTES = 2 ** 31;
