@@ -58,3 +58,19 @@ test.each([1, 2])('no peer trains alone after the swarm has resumed under new or
   expect(longestStreak).toBeLessThanOrEqual(2 * STALENESS);
   expect(reports[0]!.accuracy).toBeGreaterThan(0.6);
 });
+
+test('the built-in trainer is not asked for gradients, even if a round is longer than the wait for them', async () => {
+  const { manifest, compute } = await prepared({
+    name: 'long-rounds',
+    peers: 2,
+    model: () => perceptron(24),
+    data: { kind: 'digits', labelsPerPeer: 5 },
+    target: { value: 1 },
+    limits: { samples: 100_000 },
+  });
+  const { events } = await runVirtualSwarm(
+    { compute, dataset, samples },
+    { manifest, link: { latencyMs: 40 }, model: { stepMs: 0.3, evaluationMs: 20, spread: 0 } },
+  ).finally(() => compute.dispose());
+  expect(events.filter((event) => event.type === 'warning' && event.code === 'GRADIENTS_UNCORRECTED')).toEqual([]);
+});

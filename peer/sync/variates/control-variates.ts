@@ -85,6 +85,8 @@ export class ControlVariates {
   /** Measures the difference between this peer's shard and the others. Null while this peer announces nothing. */
   #difference: ShardDifference | null = null;
   #requestedStep = Number.NEGATIVE_INFINITY;
+  /** The requests since the loop last supplied its mean gradient. */
+  #unanswered = 0;
   #correctedStep = Number.NEGATIVE_INFINITY;
   #uploaded = new Float32Array(0);
   #hasChanged = false;
@@ -110,9 +112,12 @@ export class ControlVariates {
     return total / Math.max(1, this.#others.length, this.#routes.receivers.length);
   }
 
-  /** Whether the loop has been asked for its mean gradient, and has not supplied one. */
+  /**
+   * Whether the loop has been asked for its mean gradient, and has not supplied one. The first request only makes it begin
+   * to track that mean.
+   */
   get lacksGradients(): boolean {
-    return this.#difference !== null && this.#own === undefined;
+    return this.#unanswered > 1 && this.#own === undefined;
   }
 
   /** Call once after each sync. */
@@ -173,6 +178,7 @@ export class ControlVariates {
     if (affordable === null && this.#held.delete(network.self)) this.#hasChanged = true;
     if (this.#own === undefined) engine.planner.reservedBytesPerStep = 0;
     this.#requestedStep = this.#step;
+    this.#unanswered = affordable === null ? 0 : this.#unanswered + 1;
     return affordable ?? ranksUpTo(0, this.#sides);
   }
 
@@ -202,6 +208,7 @@ export class ControlVariates {
     const { engine } = this.#components;
     const { most } = magnitudeRange(factors.values);
     if (!(most > 0 && most < MAX_MAGNITUDE)) return;
+    this.#unanswered = 0;
     const bytes = this.#routes.announce({ ...factors, strength: measured.strength });
     engine.planner.reservedBytesPerStep = (this.#routes.receivers.length * bytes) / INTERVAL_STEPS;
     measured.add(sampleOfCorrection({ ...this.#own!, strength: 1 }, this.#others, this.#sides));
