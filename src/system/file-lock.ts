@@ -92,8 +92,9 @@ async function contentOf(path: string): Promise<string | null> {
  * container often gets the same ID as before.
  */
 async function mayRun({ pid, boot, host }: Holder, self: Holder, path: string): Promise<boolean> {
-  if (host !== self.host) return isTouched(path);
-  if (boot !== self.boot || pid === self.pid || (await isZombie(pid))) return false;
+  // A pod that replaces one on a lost node has its host name, and that one may still run.
+  if (host !== self.host || boot !== self.boot) return isTouched(path);
+  if (pid === self.pid || (await isZombie(pid))) return false;
   try {
     process.kill(pid, 0);
     return true;

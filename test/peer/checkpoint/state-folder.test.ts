@@ -47,16 +47,19 @@ test('only one process can lock a folder, and a stale lock is taken over and its
   const other = process.ppid;
   const heartbeat = setInterval(() => utimes(path, new Date(), new Date()).catch(() => {}), 50);
   onTestFinished(() => clearInterval(heartbeat));
-  for (const [pid, where] of [
-    [other, host],
-    [process.pid, 'elsewhere'],
-    [dead, 'elsewhere'],
+  for (const [pid, since, where] of [
+    [other, boot, host],
+    [process.pid, boot, 'elsewhere'],
+    [dead, boot, 'elsewhere'],
+    // A pod on another node has the host name of the one that it replaces.
+    [process.pid, 'another-node', host],
   ] as const) {
-    await writeFile(path, `${pid} ${boot} ${where}\n`);
+    await writeFile(path, `${pid} ${since} ${where}\n`);
     const { failure } = await failureOf(open(), 'STATE_UNUSABLE');
     const problem = expect.stringContaining(`${pid} on ${where}`);
     expect(failure).toMatchObject({ path, problem, hint: expect.stringContaining(`delete ${path}`) });
   }
+  clearInterval(heartbeat);
   // The ID belonged to a different process before the reboot.
   for (const left of [`${dead} ${boot} ${host}\n`, lock, `${other} before ${host}\n`, '', 'something else\n']) {
     await writeFile(path, left);
