@@ -12,5 +12,6 @@
 set -eu
 export MURMUR_STATE="${MURMUR_STATE:-state}"
 leader=$(scontrol show hostnames "$SLURM_JOB_NODELIST" | head -n 1)
-srun torchrun --nnodes "$SLURM_NNODES" --nproc-per-node gpu \
+# In some versions of Slurm, srun does not inherit the cores per task.
+srun --cpus-per-task "$SLURM_CPUS_PER_TASK" torchrun --nnodes "$SLURM_NNODES" --nproc-per-node gpu \
   --rdzv-backend c10d --rdzv-endpoint "$leader:29500" --rdzv-id "$SLURM_JOB_ID" examples/fsdp.py "$@"

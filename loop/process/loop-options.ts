@@ -5,6 +5,7 @@ import { LAN, toJoinAddress, toMultiaddr } from '../../protocols/transports/libp
 import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { MAX_COUNT } from '../../protocols/tuples.ts';
 import { type Invitation, redactInvitations } from '../../runner/keys/invitation.ts';
+import { onAllInterfaces } from '../../runner/local/interfaces.ts';
 import type { JobAddresses } from '../../runner/local/job-placement.ts';
 import { jobAddresses, stateOfRank } from '../../runner/local/job-placement.ts';
 import { FIRST_PORT, launchedRanks } from '../../runner/local/launcher-environment.ts';
@@ -104,7 +105,7 @@ export function resolveLoopOptions(
     const problem = `the run has shards 0 to ${peers - 1}, got ${shard}`;
     throw configError('shard', problem, 'choose one in that range');
   }
-  const listen = options.listen ?? [defaultListen(peers, isFirst)];
+  const listen = options.listen ?? defaultListen(peers, isFirst);
   return {
     ...options,
     peers,
@@ -163,9 +164,9 @@ function withInvitation(options: LoopOptions, invitation: Invitation | null): Lo
   };
 }
 
-function defaultListen(peers: number | undefined, isFirst: boolean): string {
-  if (!isFirst) return '0.0.0.0:0';
-  return peers === 1 ? '127.0.0.1:0' : `0.0.0.0:${FIRST_PORT}`;
+function defaultListen(peers: number | undefined, isFirst: boolean): string[] {
+  if (!isFirst) return onAllInterfaces(0);
+  return peers === 1 ? ['127.0.0.1:0'] : onAllInterfaces(FIRST_PORT);
 }
 
 /** Throws CONFIG_INVALID. */
@@ -192,13 +193,21 @@ function withLauncherDefaults(options: LoopOptions, env: Environment): LoopOptio
   if (ranks === null || options.listen !== undefined) return options;
   const { rank, size, localRank } = ranks;
   const peers = options.peers ?? size;
+  if (peers === null && env['MASTER_ADDR'] && env['JOB_COMPLETION_INDEX'] && options.join === undefined) {
+    const problem = 'an indexed Job does not report its number of pods, so the first would train alone';
+    throw configError(
+      'peers',
+      problem,
+      "set WORLD_SIZE to the Job's completions, or use murmur launch --on kubernetes",
+    );
+  }
   const isAlone = peers === 1 || (peers === null && rank === 0);
   if (isAlone || (size !== null && size !== peers)) return options;
   return {
     ...(peers !== null && { peers }),
     shard: rank,
     ...options,
-    ...(options.join === undefined ? jobAddresses(env) : { listen: [`0.0.0.0:${FIRST_PORT + localRank}`] }),
+    ...(options.join === undefined ? jobAddresses(env) : { listen: onAllInterfaces(FIRST_PORT + localRank) }),
     ...(options.state && { state: stateOfRank(options.state, rank) }),
   };
 }

@@ -1,4 +1,5 @@
 /** @module-tag root */
+import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
@@ -70,4 +71,19 @@ describeOnHosts('peers on hosts with public addresses', () => {
     },
     TIMEOUT_MS,
   );
+});
+
+describeOnHosts('the peers of a job on hosts that have only IPv6 addresses', () => {
+  it('meet without any flag', async ({ onTestFinished }) => {
+    const hosts = await Hosts.start({ a: ['fd00::1'], b: ['fd00::2'] });
+    onTestFinished(() => hosts.close());
+    await workplace.run('plan', 'small.mjs', '--peers=2', '--out=two.json', '--key=swarm.key');
+    const statuses = hosts.names.map(async (host, rank) => {
+      const peer = [process.execPath, builtModule, 'peer', '--run=two.json', '--key=swarm.key'];
+      const env = { ...process.env, RANK: `${rank}`, WORLD_SIZE: '2', MASTER_ADDR: 'fd00::1' };
+      const [status] = await once(hosts.spawn(host, peer, { cwd: workplace.folder, env, stdio: 'ignore' }), 'close');
+      return status;
+    });
+    expect(await Promise.all(statuses)).toEqual([0, 0]);
+  });
 });

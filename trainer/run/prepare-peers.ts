@@ -4,6 +4,7 @@ import { hostAddress, LAN, toJoinAddress, toMultiaddr } from '../../protocols/tr
 import { allowedPeers } from '../../runner/keys/allowed-peers.ts';
 import { readRunKey } from '../../runner/keys/run-key.ts';
 import { showDownloads } from '../../runner/local/download-bar.ts';
+import { onAllInterfaces } from '../../runner/local/interfaces.ts';
 import type { JobAddresses } from '../../runner/local/job-placement.ts';
 import { claimJobPort, jobAddresses, stateOfRank } from '../../runner/local/job-placement.ts';
 import {
@@ -142,7 +143,7 @@ function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): Place
   if (listen !== undefined) return { ...settings, listen };
   // Peers that meet at a relay were not started by one launcher, even if this one runs inside a job.
   if (settings.relay !== undefined || (settings.join !== undefined && launchedRanks(process.env) === null)) {
-    return { ...settings, listen: [`0.0.0.0:${settings.port ?? 0}`] };
+    return { ...settings, listen: onAllInterfaces(settings.port ?? 0) };
   }
   const { rank, size, localRank, firstHost } = launchedPlace(process.env);
   if (settings.shards === undefined && size !== null && size !== manifest.peers) {
@@ -156,7 +157,7 @@ function withLauncherDefaults(settings: PeerSettings, manifest: Manifest): Place
   return {
     ...ranked,
     join: settings.join ?? [hostAddress(firstHost, port)],
-    listen: [`/ip4/0.0.0.0/tcp/${port + localRank}`],
+    listen: onAllInterfaces(port + localRank),
   };
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { resolveLoopOptions } from '../../../loop/process/loop-options.ts';
+import { onAllInterfaces } from '../../../runner/local/interfaces.ts';
 import { failureOf } from '../../support/failures.ts';
 
 const alone = {
@@ -22,10 +23,10 @@ test.each([
 });
 
 test('the first peer listens on the default port, and a joiner learns the size of the swarm', () => {
-  expect(resolveLoopOptions({ peers: 2 }, {}, false)).toMatchObject({ shard: 0, listen: ['/ip4/0.0.0.0/tcp/4001'] });
+  expect(resolveLoopOptions({ peers: 2 }, {}, false)).toMatchObject({ shard: 0, listen: onAllInterfaces(4001) });
   expect(resolveLoopOptions({ join: ['node0:4001'] }, {}, false)).toEqual({
     isAlone: false,
-    listen: ['/ip4/0.0.0.0/tcp/0'],
+    listen: onAllInterfaces(0),
     announce: [],
     relay: [],
     join: ['/dns4/node0/tcp/4001'],
@@ -36,10 +37,16 @@ test('ranks come from the launcher, unless they belong to a group inside the pee
   expect(resolveLoopOptions({}, torchrun, false)).toMatchObject({
     peers: 4,
     shard: 3,
-    listen: ['/ip4/0.0.0.0/tcp/4002'],
+    listen: onAllInterfaces(4002),
     join: ['/dns4/node0/tcp/4001'],
   });
   expect(resolveLoopOptions({}, torchrun, true)).toEqual(alone);
+});
+
+test('the pods of an indexed Job need their number', async () => {
+  const env = { JOB_COMPLETION_INDEX: '0', MASTER_ADDR: 'job-0.job' };
+  expect((await failureOf(() => resolveLoopOptions({}, env, false), 'CONFIG_INVALID')).message).toMatch(/WORLD_SIZE/);
+  expect(resolveLoopOptions({}, { ...env, WORLD_SIZE: '2' }, false)).toMatchObject({ peers: 2, shard: 0 });
 });
 
 test('several processes need MASTER_ADDR or an address to join', async () => {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { resolveLoopOptions } from '../../../loop/process/loop-options.ts';
 import { freePort } from '../../../runner/local/free-port.ts';
+import { onAllInterfaces } from '../../../runner/local/interfaces.ts';
 import { claimJobPort, jobAddresses, stateOfRank } from '../../../runner/local/job-placement.ts';
 
 const slurm = (job: string, rank: string, step = '0') => ({
@@ -30,19 +31,25 @@ test.each([
   const [first, second, other] = [variables('101', '0'), variables('101', '1'), variables('102', '1')].map((env) =>
     jobAddresses(env),
   );
-  expect(second).toEqual({ job: first!.job, listen: ['/ip4/0.0.0.0/tcp/0'], join: first!.join });
+  expect(second).toEqual({ job: first!.job, listen: onAllInterfaces(0), join: first!.join });
   expect(second!.join).toEqual(first!.jobPorts!.map((port) => `/dns4/n1/tcp/${port}`));
   expect(other!.job).not.toBe(first!.job);
   expect(other!.join.filter((address) => first!.join.includes(address))).toEqual([]);
 });
 
+test("the first node is also dialed at srun's address, because its name may not be in DNS", () => {
+  const env = { ...slurm('1', '1'), SLURM_LAUNCH_NODE_IPADDR: '10.0.0.1' };
+  expect(jobAddresses(env, 5000).join).toEqual(['/dns4/n1/tcp/5000', '/ip4/10.0.0.1/tcp/5000']);
+  expect(jobAddresses({ ...env, MASTER_ADDR: 'first' }, 5000).join).toEqual(['/dns4/first/tcp/5000']);
+});
+
 test('an explicit port or join address is used as given', () => {
   expect(jobAddresses(slurm('1', '1'), 5000)).toMatchObject({
-    listen: ['/ip4/0.0.0.0/tcp/5001'],
+    listen: onAllInterfaces(5001),
     join: ['/dns4/n1/tcp/5000'],
   });
   const options = resolveLoopOptions({ join: ['n9:4001'] }, slurm('1', '1'), false);
-  expect(options).toMatchObject({ listen: ['/ip4/0.0.0.0/tcp/4002'], join: ['/dns4/n9/tcp/4001'] });
+  expect(options).toMatchObject({ listen: onAllInterfaces(4002), join: ['/dns4/n9/tcp/4001'] });
   expect(options.job).toBeUndefined();
 });
 

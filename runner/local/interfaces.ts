@@ -1,0 +1,15 @@
+import { isIPv6 } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { hostAddress } from '../../protocols/transports/libp2p/host-port.ts';
+
+/** Returns this machine's IP addresses, without those of loopback and IPv6's link-local ones. */
+export function externalAddresses(): string[] {
+  return Object.values(networkInterfaces()).flatMap((each = []) =>
+    each.flatMap(({ address, internal, scopeid }) => (internal || scopeid ? [] : address)),
+  );
+}
+
+/** Returns the multiaddrs on which a peer listens by default: IPv4's, and IPv6's if this machine has such an address. */
+export function onAllInterfaces(port: number): string[] {
+  return ['0.0.0.0', ...(externalAddresses().some(isIPv6) ? ['::'] : [])].map((ip) => hostAddress(ip, port));
+}
