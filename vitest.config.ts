@@ -13,16 +13,19 @@ const waiting = [
   'test/{launch-campaign,soak}/*.test.ts',
 ];
 
+/** Tests that mostly wait for a scheduler, and so run beside the others. */
+const onClusters = ['test/launch/*.test.ts'];
+
 /** Tests of real sockets, processes and timers. */
 const onRealTime = [
-  'test/{api,bin,end-to-end,examples,interop,launch-campaign,readme,soak}/**/*.test.ts',
+  'test/{api,bin,end-to-end,examples,interop,launch,launch-campaign,readme,soak}/**/*.test.ts',
   'test/contract/network/*.test.ts',
   'test/protocols/transports/libp2p/*.test.ts',
   'test/protocols/snapshot/transfer-over-libp2p.test.ts',
   'test/peer/{peer,rogue-node}.test.ts',
   'test/peer/checkpoint/*.test.ts',
   'test/src/system/{proxied-fetch,thread-calls}.test.ts',
-  'test/runner/{local,ssh}/*.test.ts',
+  'test/runner/{launch,local,ssh}/*.test.ts',
   'test/runner/results/report/browser.test.ts',
 ];
 
@@ -89,8 +92,15 @@ export default defineConfig({
     projects: [
       project({ name: 'shared', include: ['test/**/*.test.ts'], exclude: [...onRealTime, ...isolated] }),
       project({ name: 'isolated', include: isolated, isolate: true }),
-      project({ name: 'real-time', include: onRealTime, exclude: waiting, maxWorkers: 2, sequence: { groupOrder: 1 } }),
+      project({
+        name: 'real-time',
+        include: onRealTime,
+        exclude: [...waiting, ...onClusters],
+        maxWorkers: 2,
+        sequence: { groupOrder: 1 },
+      }),
       project({ name: 'waiting', include: waiting, maxWorkers: 1, sequence: { groupOrder: 2 } }),
+      project({ name: 'clusters', include: onClusters, maxWorkers: 1, sequence: { groupOrder: 3 } }),
     ],
   },
 });

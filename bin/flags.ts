@@ -75,6 +75,16 @@ export const parseUplink = quantity('--uplink', BIT_RATES, '20mbit', '1000gbit')
 /** Returns milliseconds. */
 export const parseLatency = quantity('--latency', { ms: 1, s: 1000 }, '30ms', '60s', 0);
 export const parseHangTimeout = whole('--timeout', 1, 86_400);
+export const parseRequeues = whole('--max-requeues', 0, 1_000_000);
+export const parseCpus = whole('--cpus', 1, 4_096);
+export const parseGpus = whole('--gpus', 1, 64);
+/** In MiB. As in Slurm, the units are binary. */
+export const parseMemory = quantity(
+  '--memory',
+  { m: 1, mb: 1, mi: 1, mib: 1, g: 1024, gb: 1024, gi: 1024, gib: 1024 },
+  '16G',
+  '65536G',
+);
 export const parseRestarts = whole('--max-restarts', 0, 1_000_000);
 
 export function parseLengths(text: string): number[] {

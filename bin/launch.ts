@@ -6,13 +6,14 @@ import { launchedTrainer, type TrainerLaunchOptions } from '../trainer/run/launc
 import { readRunnableManifest } from '../trainer/run/methods-file.ts';
 import { scenarioOf } from '../trainer/run/scenario-of.ts';
 import { planRun } from '../trainer/run/write-plan.ts';
-import { type HostFlags, readHostFlags, readWhole, refuseLineBreaks, takesHosts } from './launch/flags.ts';
-import { copiedFiles, launch, launchScript } from './launch/start.ts';
+import { type LaunchFlags, readWhole, refuseLineBreaks, takesLaunchFlags } from './launch/flags.ts';
+import { requestOf, workingCopy } from './launch/request.ts';
+import { launch, launchScript, SCRIPT_EXAMPLES } from './launch/start.ts';
 import { printNotice } from './output.ts';
 import { takesOverrides } from './scenario-flags.ts';
 import { refuseOptions, scriptIn } from './script/arguments.ts';
 
-type LaunchFlags = HostFlags & TrainerLaunchOptions & { set?: string[] };
+type Flags = LaunchFlags & TrainerLaunchOptions & { set?: string[] };
 
 /** The largest model takes 1.5 GiB. */
 const MAX_START_BYTES = 2 ** 31 - 1;
@@ -20,13 +21,13 @@ const MAX_START_BYTES = 2 ** 31 - 1;
 const EXAMPLES = `
 Examples:
   murmur launch scenario.ts --hosts hosts
-  murmur launch scenario.ts --hosts hosts --resume runs/NAME
-  murmur launch --hosts hosts --copy -- python train.py`;
+  murmur launch scenario.ts --on slurm
+  murmur launch scenario.ts --on kubernetes --resume runs/NAME${SCRIPT_EXAMPLES}`;
 
 export const launchCommand: Command = takesOverrides(
-  takesHosts(
+  takesLaunchFlags(
     new Command('launch')
-      .description('start peers on other machines over ssh and collect their results')
+      .description('start peers over ssh, on Slurm or on Kubernetes, and collect their results')
       .argument('<file...>', 'a scenario, a manifest from murmur plan, or -- and the command of a training script'),
   ),
 )
@@ -36,7 +37,7 @@ export const launchCommand: Command = takesOverrides(
     'command that runs murmur on the hosts (default: this version, which is sent to a host that lacks it)',
   )
   .addHelpText('after', EXAMPLES)
-  .action(async (args: string[], flags: LaunchFlags) => {
+  .action(async (args: string[], flags: Flags) => {
     const script = await scriptIn(args, flags.set);
     if (script !== null) {
       refuseOptions(launchCommand, ['data', 'backend', 'murmur'], 'the built-in trainer');
@@ -47,14 +48,14 @@ export const launchCommand: Command = takesOverrides(
     refuseOptions(launchCommand, ['target', 'workdir', 'allowDifferentCode'], 'a script');
     refuseLineBreaks({ '--murmur': flags.murmur });
     const { manifest, weights } = await planOf(args[0]!, flags);
-    const copied = copiedFiles(flags);
+    const copied = flags.copy ? workingCopy(flags) : null;
     const workload = launchedTrainer(manifest, weights, flags, copied);
-    process.exitCode = await launch(workload, { ...(await readHostFlags(flags, manifest.peers)), copied }, flags);
+    process.exitCode = await launch(await requestOf(workload, { peers: manifest.peers, copied }, flags), flags);
   });
 
 async function planOf(
   source: string,
-  { peers, set }: LaunchFlags,
+  { peers, set }: Flags,
 ): Promise<{ manifest: Manifest; weights: Uint8Array | null }> {
   if (/\.m?[jt]s$/.test(source) || (!existsSync(source) && (await builtInNames()).includes(source))) {
     const plan = await planRun(await scenarioOf(source, { peers, set, mode: 'real' }), printNotice);

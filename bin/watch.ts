@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { Command } from 'commander';
 import type { FollowedRun } from '../runner/results/watch/followed-run.ts';
 import { printable } from '../src/support/printable.ts';
@@ -26,7 +27,9 @@ export const watchCommand = new Command('watch')
 async function watch(what: string | undefined, port: number, signal: AbortSignal): Promise<void> {
   // Imported lazily, because the charting library is slow to load.
   const { servePage } = await import('../runner/results/watch/page-server.ts');
-  const { followFile, newestRun, peerEventStream, runAt, runOfHeader } = await import('./workloads/watched-runs.ts');
+  const { followFile, followLaunch, launchAt, newestRun, peerEventStream, runAt, runOfHeader } = await import(
+    './workloads/watched-runs.ts'
+  );
   const show = async (run: FollowedRun) => {
     const url = await servePage(run, systemClock, port);
     process.stdout.write(`watching ${printable(run.name)} at ${url}; press Ctrl-C to stop\n`);
@@ -46,10 +49,19 @@ async function watch(what: string | undefined, port: number, signal: AbortSignal
       run = await show(runOfHeader(what, head.subarray(0, end).toString()));
       run.push(head.subarray(end + 1));
     }
-    if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve));
-    return;
+    return untilAborted(signal);
   }
-  const { run, file } = await runAt(what ?? (await newestRun('runs')));
+  const path = what ?? (await newestRun('runs'));
+  const launched = await launchAt(path);
+  if (launched !== null) {
+    await followLaunch(launched.launch, await show(launched.run), systemClock, signal);
+    return untilAborted(signal);
+  }
+  const { run, file } = await runAt(path);
   await show(run);
   for await (const chunk of followFile(file, systemClock, signal)) run.push(chunk);
+}
+
+async function untilAborted(signal: AbortSignal): Promise<void> {
+  if (!signal.aborted) await once(signal, 'abort');
 }

@@ -66,6 +66,7 @@ export async function bundleForPython(): Promise<void> {
         'pool-worker': 'loop/process/pool-worker.ts',
         'model-file': 'loop/process/model-file-process.ts',
         agent: 'runner/ssh/agent/main.ts',
+        task: 'runner/scheduler/task/main.ts',
         murmur: 'bin/murmur-for-python.ts',
       },
       format: 'esm',

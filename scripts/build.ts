@@ -200,6 +200,7 @@ const copied = copyPackages(made).map(packageIn);
 writeFileSync(join(made, NOTICES_FILE), noticesOf([...bundledPackages(metafile), ...copied]));
 await bundleForPython();
 cpSync(join(PACKAGE, 'agent.mjs'), join(made, 'runner/ssh/agent.mjs'));
+cpSync(join(PACKAGE, 'task.mjs'), join(made, 'runner/scheduler/task.mjs'));
 chmodSync(join(made, 'bin/murmur.js'), 0o755);
 if (existsSync('dist')) renameSync('dist', join(staging, 'former'));
 renameSync(made, 'dist');

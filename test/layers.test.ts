@@ -24,7 +24,7 @@ const peerLayers = [
   'learner',
 ];
 /** And inside `runner/`. */
-const runnerLayers = ['events', 'local', 'keys', 'results', 'simulator', 'compare', 'ssh'];
+const runnerLayers = ['events', 'local', 'keys', 'results', 'simulator', 'compare', 'launch', 'ssh', 'scheduler'];
 /** And inside `loop/`. */
 const loopLayers = ['sidecar', 'process', 'client', 'script', 'results', 'simulator', 'run', 'compare'];
 
@@ -36,6 +36,7 @@ const entries = (path: string) =>
     'loop/process/pool-worker.ts',
     'loop/process/serve-client.ts',
     'runner/ssh/agent/main.ts',
+    'runner/scheduler/task/main.ts',
     'loop/process/model-file-process.ts',
     'api/index.ts',
     'api/swarm.ts',
@@ -132,7 +133,9 @@ describe('layers', () => {
   });
 
   test('keep results and launches from asking which workload they have, apart from the agent', () => {
-    const shared = sources.filter(({ path }) => /^(runner\/(results|ssh(?!\/agent))|bin\/launch)\//.test(path));
+    const shared = sources.filter(({ path }) =>
+      /^(runner\/(results|launch(?!\/host|\/find-node)|ssh(?!\/agent))|bin\/launch)\//.test(path),
+    );
     expect(shared.length).toBeGreaterThan(50);
     const question =
       /\/manifest\.ts'|\b(isScript|isTrainer|isOwnLoop)\b|[=!]== '(script|trainer)'|case '(script|trainer)'/;

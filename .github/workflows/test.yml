@@ -31,6 +31,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with: { python-version-file: .python-version }
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/install-packages
       - if: matrix.suite == 'datasets' || matrix.suite == 'root'
         run: .ci/download-datasets

@@ -10,7 +10,7 @@ import { type ConnectionFlags, readHosts, takesConnections } from './flags.ts';
 
 export const cleanCommand = takesConnections(
   new Command('clean')
-    .description('list the runs and packages that launches have left on the hosts, or remove some')
+    .description('list the runs and packages that launches have left on ssh hosts, or remove some')
     .argument('[names...]', 'the runs and packages to remove for good, by their names in the list'),
 )
   .option('--json', 'print the list as JSON')

@@ -3,14 +3,13 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { join as joinWords, quote } from 'shlex';
 import { interruptedEarly } from '../../loop/script/script-run.ts';
+import { type Collected, HOSTS_FOLDER, type Launch } from '../../runner/launch/launch.ts';
 import { withLaunchLock } from '../../runner/launch/launch-record.ts';
 import { outputFileOf } from '../../runner/launch/merged-logs.ts';
 import { namesIn } from '../../runner/local/file-stamps.ts';
 import { RunFolder } from '../../runner/local/run-folder.ts';
 import { reportLogs } from '../../runner/results/report-run.ts';
 import { INTERRUPTED } from '../../runner/results/workload.ts';
-import { type Collected, collect, isResumable } from '../../runner/ssh/collect.ts';
-import { HOSTS_FOLDER, type LaunchedRun } from '../../runner/ssh/ssh-launch.ts';
 import { formatList } from '../../src/support/format.ts';
 import { exitStatus, printError, printReport, printSummary } from '../exit-status.ts';
 import { printNotice } from '../output.ts';
@@ -18,25 +17,32 @@ import { printNotice } from '../output.ts';
 /** Why training could not start. The hosts' journals lack the causes that only a launcher has seen. */
 const FAILURE_FILE = join(HOSTS_FOLDER, 'failure');
 
-export function recordedFailures({ folder }: LaunchedRun): string[] {
+export function recordedFailures({ folder }: Launch): string[] {
   const file = join(folder, FAILURE_FILE);
   return existsSync(file) ? [readFileSync(file, 'utf8')] : [];
 }
 
 /** Fetches a launch's results, writes its report, and prints its summary or why it has none. */
-export function concludeLaunch(run: LaunchedRun, json: boolean): Promise<Collected & { readonly status: number }> {
+export function concludeLaunch(run: Launch, json: boolean): Promise<Collected & { readonly status: number }> {
   run.notify = printNotice;
   // The launcher may be doing the same, if another command has stopped its run.
   return withLaunchLock(run.folder, async () => {
-    const collected = await collect(run);
+    const collected = await run.collect();
     return { ...collected, status: await printOutcome(run, collected, json) };
   });
 }
 
+/** Prints the folder of a run that goes on without its launcher, and returns the exit status. */
+export function printDetached({ folder }: Launch, progress: string, json: boolean): number {
+  printNotice(`${progress}; follow it with murmur attach ${quote(folder)}, or use status, stop or fetch`);
+  process.stdout.write(`${json ? JSON.stringify({ folder }) : folder}\n`);
+  return exitStatus.reached;
+}
+
 /** Returns the exit status. */
-async function printOutcome(run: LaunchedRun, collected: Collected, json: boolean): Promise<number> {
-  const isRunning = run.hosts.some(({ isOver, lost }) => !isOver && lost === null);
-  const offersResume = !isRunning && isResumable(run) && (run.wasStopped || run.hosts.every(({ isOver }) => isOver));
+async function printOutcome(run: Launch, collected: Collected, json: boolean): Promise<number> {
+  const { isRunning } = run;
+  const offersResume = !isRunning && run.isResumable && (run.wasStopped || run.isOver);
   if (!run.hasTrained || (run.failures.length > 0 && run.finishedShards.length === 0)) {
     if (isRunning) return printError(new Error('training has not begun yet'));
     if (offersResume && run.hasTrained) printResumeCommand(run);
@@ -53,7 +59,7 @@ async function printOutcome(run: LaunchedRun, collected: Collected, json: boolea
 }
 
 /** Also removes the run's folder, if no peer has started and no later command needs it. */
-async function failureOf(run: LaunchedRun, { isComplete }: Collected): Promise<Error> {
+async function failureOf(run: Launch, { isComplete }: Collected): Promise<Error> {
   const [first = interruptedEarly(), ...others] = run.failures;
   for (const { message } of others) printNotice(message);
   if (run.failures.length > 0) await writeFile(join(run.folder, FAILURE_FILE), first.message);
@@ -63,7 +69,7 @@ async function failureOf(run: LaunchedRun, { isComplete }: Collected): Promise<E
   return first;
 }
 
-async function printResults(run: LaunchedRun, json: boolean, isRunning: boolean): Promise<number> {
+async function printResults(run: Launch, json: boolean, isRunning: boolean): Promise<number> {
   const folder = RunFolder.open(run.folder);
   const reported = await reportLogs(run.workload, [folder.file('events.jsonl')], folder);
   if (isRunning) {
@@ -81,7 +87,7 @@ async function printResults(run: LaunchedRun, json: boolean, isRunning: boolean)
   );
 }
 
-function printResumeCommand({ folder, record: { cwd, args } }: LaunchedRun): void {
+function printResumeCommand({ folder, record: { cwd, args } }: Launch): void {
   const command = joinWords(['murmur', ...args.toSpliced(1, 0, '--resume', relative(cwd, folder))]);
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const variables = args.slice(0, end).filter((_, index) => args[index - 1] === '--env');

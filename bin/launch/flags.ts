@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { drawSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { readGivenKey, readRunKey } from '../../runner/keys/run-key.ts';
+import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/launch/shell.ts';
 import { MAX_COPY_BYTES } from '../../runner/launch/uploads.ts';
 import { FIRST_PORT } from '../../runner/local/launcher-environment.ts';
 import { hostsOfPeers } from '../../runner/ssh/hosts-file.ts';
-import { DEFAULT_TIMEOUT_SECONDS } from '../../runner/ssh/remote-host.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { configError } from '../../src/support/errors.ts';
@@ -12,6 +12,7 @@ import { formatBytes } from '../../src/support/format.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { collectAddresses, parsePeers, parsePort, parseRestarts } from '../flags.ts';
 import { targetOption } from '../report.ts';
+import { type SchedulerFlags, takesSchedulerFlags } from './scheduler-flags.ts';
 
 const MAX_HOSTS_BYTES = 2 ** 20;
 /** Hosts send a heartbeat every second. */
@@ -19,12 +20,13 @@ const MIN_TIMEOUT_SECONDS = 3;
 const DEFAULT_RESTARTS = 3;
 
 export interface ConnectionFlags {
-  hosts: string;
+  hosts?: string;
   ssh: string;
   timeout: number;
 }
 
-export interface HostFlags extends ConnectionFlags {
+/** The flags of `murmur launch` that both packages have. */
+export interface LaunchFlags extends ConnectionFlags, SchedulerFlags {
   key?: string;
   relay?: string[];
   port?: number;
@@ -44,10 +46,7 @@ export interface HostFlags extends ConnectionFlags {
 
 export function takesConnections(command: Command): Command {
   return command
-    .requiredOption(
-      '--hosts <file>',
-      'one [user@]host per line, with `slots=4` for several peers and `port=2222` for ssh',
-    )
+    .option('--hosts <file>', 'one [user@]host per line, with `slots=4` for several peers and `port=2222` for ssh')
     .option('--ssh <command>', 'command used to connect to a host', 'ssh')
     .option(
       '--timeout <seconds>',
@@ -58,8 +57,8 @@ export function takesConnections(command: Command): Command {
 }
 
 /** Adds the flags of `murmur launch` that both packages have. */
-export function takesHosts(command: Command): Command {
-  return takesConnections(command)
+export function takesLaunchFlags(command: Command): Command {
+  return takesSchedulerFlags(takesConnections(command))
     .option('--key <file>', 'key file of the run (default: a new key, or your user key with --relay)')
     .option(
       '--relay <host:port>',
@@ -67,14 +66,14 @@ export function takesHosts(command: Command): Command {
       collectAddresses('--relay'),
     )
     .option('--port <n>', `first port on each host (default: the first free one from ${FIRST_PORT})`, parsePort)
-    .option('--detach', "return once training has begun, and print the run's folder")
+    .option('--detach', "return once training has begun, or the job has been submitted, and print the run's folder")
     .option(
       '--resume <run>',
-      'continue this earlier launch from its checkpoints, also on other hosts; while it runs, replace its lost hosts',
+      'continue this earlier launch from its checkpoints, also on other hosts; while it runs over ssh, replace its lost hosts',
     )
     .option(
       '--copy',
-      `run in a copy of this folder, without what .gitignore lists (at most ${formatBytes(MAX_COPY_BYTES)})`,
+      `run in a copy of this folder, without what .gitignore lists (at most ${formatBytes(MAX_COPY_BYTES)}); a scheduler always runs a script in one`,
     )
     .option(
       '--env <name[=value]>',
@@ -85,7 +84,7 @@ export function takesHosts(command: Command): Command {
     .option('--state <folder>', 'checkpoint folder on each host; launch again with the same folder to resume')
     .option('--out <folder>', "parent folder for the run's results", 'runs')
     .option('--json', 'print the summary as JSON on standard output, and progress on standard error')
-    .option('--peers <n>', "number of peers (default: the scenario's, or one per slot)", parsePeers)
+    .option('--peers <n>', "number of peers (default: the scenario's, or over ssh one per slot)", parsePeers)
     .addOption(targetOption())
     .option(
       '--workdir <folder>',
@@ -94,16 +93,15 @@ export function takesHosts(command: Command): Command {
     .option('--max-restarts <n>', 'how often a failed peer is started again', parseRestarts, DEFAULT_RESTARTS);
 }
 
-/** Returns the host of each peer, and the key of the run. Throws CONFIG_INVALID. */
-export async function readHostFlags(flags: HostFlags, peers?: number): Promise<{ hosts: string[]; key: Uint8Array }> {
-  const hosts = await readHosts(flags, peers);
+/** Returns the key of the run. Throws CONFIG_INVALID. */
+export async function readLaunchKey({ key, relay }: LaunchFlags): Promise<Uint8Array> {
   // A relay is already running, so it cannot have a new key.
-  const key = flags.relay === undefined ? await readGivenKey(flags.key) : await readRunKey(flags.key);
-  return { hosts, key: key ?? drawSharedKey() };
+  return (relay === undefined ? await readGivenKey(key) : await readRunKey(key)) ?? drawSharedKey();
 }
 
 /** Returns the host of each peer. Throws CONFIG_INVALID. */
 export async function readHosts({ hosts }: ConnectionFlags, peers?: number): Promise<string[]> {
+  if (hosts === undefined) throw configError('--hosts', 'is missing', 'name a file with one host per line');
   return hostsOfPeers(await textOf(hosts), hosts, peers);
 }
 
@@ -125,12 +123,12 @@ export function variablesOf(texts: readonly string[]): Record<string, string> {
   return Object.fromEntries(entries);
 }
 
-/** Returns a launch's arguments without `--resume`, and without the values of `--env`. */
+/** Returns a launch's arguments without `--resume` and `--dry-run`, and without the values of `--env`. */
 export function repeatableArguments(args: readonly string[]): string[] {
   const end = args.includes('--') ? args.indexOf('--') : args.length;
   const words = args.slice(0, end).flatMap((word) => /^(--env|--resume)=(.*)$/s.exec(word)?.slice(1) ?? word);
   const kept = words.flatMap((word, index) => {
-    if (word === '--resume' || words[index - 1] === '--resume') return [];
+    if (word === '--resume' || word === '--dry-run' || words[index - 1] === '--resume') return [];
     return words[index - 1] === '--env' ? word.split('=')[0]! : word;
   });
   return [...kept, ...args.slice(end)];

@@ -4,6 +4,9 @@ import { basename, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { scriptWorkload } from '../../loop/results/script-workload.ts';
 import { ownLoopRunSchema } from '../../runner/events/event-schema.ts';
+import type { Launch } from '../../runner/launch/launch.ts';
+import { RECORD_FILE } from '../../runner/launch/launch-record.ts';
+import { reasonOf } from '../../runner/launch/remote-folder.ts';
 import { readLogs } from '../../runner/results/logs/merge-logs.ts';
 import { jsonIn } from '../../runner/results/logs/read-log.ts';
 import { EVENTS_PATH } from '../../runner/results/sinks/http-endpoint.ts';
@@ -13,9 +16,13 @@ import { type Clock, sleep } from '../../src/system/clock.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { trainerWorkload } from '../../trainer/results/trainer-workload.ts';
 import { parseManifest, readManifest } from '../../trainer/run/manifest-file.ts';
+import { printNotice } from '../output.ts';
+import { openLaunch } from './open-launch.ts';
 
 /** How often a followed file is checked for new data. */
 const POLL_INTERVAL_MS = 500;
+/** How often a launched run's hosts or its scheduler are asked. */
+const LAUNCH_POLL_MS = 5_000;
 /** The most bytes read from a file at once. */
 const CHUNK_BYTES = 2 ** 24;
 
@@ -26,9 +33,10 @@ export async function newestRun(folder: string): Promise<string> {
     names.map(async (name) => {
       const path = join(folder, name);
       const manifest = await stat(join(path, 'manifest.json')).catch(() => null);
+      const record = await stat(join(path, RECORD_FILE)).catch(() => null);
       const events = await stat(join(path, 'events.jsonl')).catch(() => null);
       // Some file systems do not record when a file was created.
-      const atMs = manifest?.mtimeMs ?? (events?.birthtimeMs || events?.mtimeMs);
+      const atMs = (manifest ?? record)?.mtimeMs ?? (events?.birthtimeMs || events?.mtimeMs);
       return atMs === undefined ? [] : [{ path, atMs }];
     }),
   );
@@ -50,6 +58,26 @@ export async function runAt(path: string): Promise<{ readonly run: FollowedRun; 
   }
   const manifest = await readManifest(manifestFile);
   return { run: new FollowedRun(manifest.name, trainerWorkload(manifest)), file };
+}
+
+/** Opens a launch whose events are not all on this machine yet. Returns null for any other run. Throws CONFIG_INVALID. */
+export async function launchAt(path: string): Promise<{ readonly run: FollowedRun; readonly launch: Launch } | null> {
+  if (!existsSync(join(path, RECORD_FILE))) return null;
+  const launch = await openLaunch(path);
+  if (launch.hasEnded && launch.status().isFetched) return null;
+  return { run: new FollowedRun(basename(resolve(path)), launch.workload, launch.metrics), launch };
+}
+
+/** Reads a launch's journals until it has ended or `signal` aborts. Unlike `attach`, this changes nothing. */
+export async function followLaunch(launch: Launch, run: FollowedRun, clock: Clock, signal: AbortSignal): Promise<void> {
+  await using _ = launch;
+  for (let trouble = ''; !signal.aborted; await sleep(clock, LAUNCH_POLL_MS, signal)) {
+    const problem = await launch.refresh().then(() => '', reasonOf);
+    if (problem !== '' && problem !== trouble) printNotice(`cannot reach the run (${problem}); trying again`);
+    trouble = problem;
+    run.isOver = launch.hasEnded;
+    if (run.isOver) return;
+  }
 }
 
 /** An empty log counts, because its peers may still be starting. */

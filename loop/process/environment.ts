@@ -6,7 +6,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 const PREFIX = 'MURMUR_';
 /** The variables that other parts of the package and its tests read. */
 const OTHER_VARIABLES = [
-  ...['KEY', 'INVITE', 'LOG_LEVEL', 'LOCAL_RANK', 'DEBUG', 'PYTHON', 'TENSORFLOW', 'DATASETS', 'THREADS'],
+  ...['KEY', 'INVITE', 'LOG_LEVEL', 'LOCAL_RANK', 'DEBUG', 'PYTHON', 'NODE', 'TENSORFLOW', 'DATASETS', 'THREADS'],
   ...['SEED', 'STARTING', 'RESTARTS', 'RESUMED', 'SIMULATOR', 'WHEEL_PLATFORM', 'WINE_HOME', 'DIVERGENCE_SEEDS'],
 ];
 

@@ -9,6 +9,9 @@
 import { MAX_LINE_BYTES } from '../local/supervised-peer.ts';
 import { oneLine } from './shell-words.ts';
 
+/** Encodes its input as `data` frames. Each fits in one atomic pipe write, so other output cannot be interleaved with it. */
+export const SEND = `base64 | tr -d "\\r\\n" | fold -w 960 | awk -v tag="$tag" '{ print tag, "data", $0; fflush() }' >&4`;
+
 export interface Frame {
   readonly kind: string;
   readonly payload: string;

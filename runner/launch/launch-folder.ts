@@ -1,17 +1,26 @@
 /** The local folder of a new launch, from which any later command opens it. */
 import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { createFreshFolder, RunFolder, safeFolderName } from '../local/run-folder.ts';
-import { LaunchedRun, type OpenWorkload } from '../ssh/ssh-launch.ts';
-import { LAUNCHING_FILE, type LaunchRecord, markLaunching, RECORD_FILE, RECORD_VERSION } from './launch-record.ts';
+import type { Workload } from '../results/workload.ts';
+import type { Launch, OpenWorkload } from './launch.ts';
+import {
+  type CommonRecord,
+  LAUNCHING_FILE,
+  type LaunchRecord,
+  markLaunching,
+  RECORD_FILE,
+  RECORD_VERSION,
+} from './launch-record.ts';
 import type { LaunchedWorkload } from './launched-workload.ts';
 import { inheritEvents } from './merged-logs.ts';
 
-export interface LaunchFolderInit extends Pick<LaunchRecord, 'ssh' | 'timeoutSeconds' | 'state' | 'args'> {
+export interface LaunchFolderInit extends Pick<CommonRecord, 'timeoutSeconds' | 'args'> {
   readonly workload: LaunchedWorkload;
   readonly openWorkload: OpenWorkload;
   /** The launch that this one continues. */
-  readonly resumed: LaunchedRun | null;
+  readonly resumed: Launch | null;
   /** The folder in which the run's folder is created. */
   readonly out: string;
 }
@@ -21,35 +30,39 @@ export function createLaunchFolder({ out, workload }: LaunchFolderInit): Promise
   return createFreshFolder(out, safeFolderName(workload.name, systemClock.nowMs()));
 }
 
+export function commonRecord(id: string, { workload, timeoutSeconds, resumed, args }: LaunchFolderInit): CommonRecord {
+  const { program, target } = workload;
+  const isResumed = resumed !== null;
+  return {
+    version: RECORD_VERSION,
+    id,
+    kind: program.kind,
+    target,
+    timeoutSeconds,
+    isResumed,
+    cwd: process.cwd(),
+    args,
+  };
+}
+
 /** Writes the settings, the events of a resumed launch, and the record. Other commands then wait for `markStarted`. */
-export async function recordLaunch(
+export async function recordLaunch<Record extends LaunchRecord, Opened extends Launch>(
   folder: string,
-  { workload, openWorkload, ssh, timeoutSeconds, state, args, resumed }: LaunchFolderInit,
-  { id, hosts }: Pick<LaunchRecord, 'id' | 'hosts'>,
-): Promise<LaunchedRun> {
+  { workload, openWorkload, resumed }: LaunchFolderInit,
+  record: Record,
+  Kind: new (folder: string, record: Record, workload: Workload) => Opened,
+): Promise<Opened> {
   const results = RunFolder.open(folder);
   for (const [name, value] of Object.entries(workload.settingsFiles)) await results.writeJson(name, value);
   if (resumed !== null) await inheritEvents(resumed, folder);
   markLaunching(folder);
-  await results.writeJson(RECORD_FILE, {
-    version: RECORD_VERSION,
-    id,
-    kind: workload.program.kind,
-    target: workload.target,
-    ssh,
-    timeoutSeconds,
-    state,
-    isResumed: resumed !== null,
-    cwd: process.cwd(),
-    args,
-    hosts,
-  } satisfies LaunchRecord);
-  const run = await LaunchedRun.open(folder, openWorkload);
+  await results.writeJson(RECORD_FILE, record);
+  const run = new Kind(folder, record, await openWorkload(folder, record));
   for (const [shard, { swarmSamples }] of resumed?.peers.entries() ?? []) run.peers[shard]!.swarmSamples = swarmSamples;
   return run;
 }
 
-/** Call once all peers have been started, after which the run needs no launcher. */
-export function markStarted({ folder }: LaunchedRun): Promise<void> {
-  return rm(RunFolder.open(folder).file(LAUNCHING_FILE));
+/** Call once the run needs no launcher. */
+export function markStarted({ folder }: Launch): Promise<void> {
+  return rm(join(folder, LAUNCHING_FILE));
 }

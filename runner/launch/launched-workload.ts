@@ -2,12 +2,9 @@ import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Workload } from '../results/workload.ts';
 import type { Invocation, Job, ReadyHost } from './host/protocol.ts';
 
-/** Where one peer of a launch runs. */
+/** What distinguishes one peer of a launch. */
 export interface PeerPlacement {
   readonly shard: number;
-  readonly host: ReadyHost;
-  /** Its place among the peers on its host. */
-  readonly localRank: number;
   /** The absolute path of its own state folder. */
   readonly state: string;
   /** Whether the launch resumes an earlier one. */

@@ -7,31 +7,30 @@ import { peerEventSchema } from '../events/event-schema.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { LineFile } from '../local/line-file.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
-import type { LaunchedRun } from '../ssh/ssh-launch.ts';
-import { HOSTS_FOLDER } from '../ssh/ssh-launch.ts';
 import { entrySchema, FILES } from './host/protocol.ts';
+import { HOSTS_FOLDER, type Launch } from './launch.ts';
 
 /** The events of the launches that a run has resumed. */
 const EARLIER_EVENTS = join(HOSTS_FOLDER, 'earlier.jsonl');
 
-export function outputFileOf({ folder }: LaunchedRun, shard: number): string {
+export function outputFileOf({ folder }: Launch, shard: number): string {
   return join(folder, `output-${shard}.log`);
 }
 
-export async function writeLogs(run: LaunchedRun): Promise<void> {
+export async function writeLogs(run: Launch): Promise<void> {
   const outputs = run.metrics.peers.map(({ index }) => new LineFile(outputFileOf(run, index), () => {}));
   const events = writeEvents(run, join(run.folder, 'events.jsonl'), (shard, text) => outputs[shard]?.append(text));
   await close(run, [events, ...outputs]);
 }
 
 /** Gives a new launch the events of the one that it resumes, so that its report covers all of the run. */
-export function inheritEvents(resumed: LaunchedRun, folder: string): Promise<void> {
+export function inheritEvents(resumed: Launch, folder: string): Promise<void> {
   mkdirSync(join(folder, HOSTS_FOLDER), { recursive: true });
   return close(resumed, [writeEvents(resumed, join(folder, EARLIER_EVENTS), () => {})]);
 }
 
 /** Writes the events of a launch, after those of the launches before it. */
-function writeEvents(run: LaunchedRun, file: string, onOutput: (shard: number, text: string) => void): LineFile {
+function writeEvents(run: Launch, file: string, onOutput: (shard: number, text: string) => void): LineFile {
   const events = new LineFile(file, () => {});
   const onLine = (line: string) => {
     const entry = entrySchema.safeParse(jsonIn(line)).data;
@@ -45,11 +44,11 @@ function writeEvents(run: LaunchedRun, file: string, onOutput: (shard: number, t
     if (event !== undefined) events.append(JSON.stringify(withLocalModel(run, entry.shard, event)));
   };
   new FileTail(join(run.folder, EARLIER_EVENTS), (line) => events.append(line)).poll();
-  for (const { mirror } of run.hosts) new FileTail(mirror, onLine).poll();
+  for (const mirror of run.mirrors) new FileTail(mirror, onLine).poll();
   return events;
 }
 
-async function close(run: LaunchedRun, logs: readonly LineFile[]): Promise<void> {
+async function close(run: Launch, logs: readonly LineFile[]): Promise<void> {
   for (const log of logs) {
     const error = await log.close();
     if (error !== null) run.notify(`warning: ${log.path} is incomplete (${error.code})`);
@@ -57,7 +56,7 @@ async function close(run: LaunchedRun, logs: readonly LineFile[]): Promise<void>
 }
 
 /** A report names the model's path on its host. Here, it may name only a copy that has been fetched. */
-function withLocalModel({ folder }: LaunchedRun, shard: number, event: PeerEvent): PeerEvent {
+function withLocalModel({ folder }: Launch, shard: number, event: PeerEvent): PeerEvent {
   if (event.type !== 'finished' || event.report.file === null) return event;
   const file = `${FILES.models}/${shard}.mur`;
   return { ...event, report: { ...event.report, file: existsSync(join(folder, file)) ? file : null } };

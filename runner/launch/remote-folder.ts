@@ -2,23 +2,18 @@ import { createHash } from 'node:crypto';
 import { createReadStream, lstatSync } from 'node:fs';
 import { posix } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { parseSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import {
-  defineOurs,
-  REFUSE_IF_RUNNING,
-  REMOVE_SECRETS,
-  REQUEST_STOP,
-  RUNNING,
-  RUNS_FOLDER,
-  SEND,
-} from '../ssh/host-scripts.ts';
-import type { RemoteHost } from '../ssh/remote-host.ts';
+import { formatBytes } from '../../src/support/format.ts';
+import { systemClock } from '../../src/system/system-clock.ts';
 import { Download, MAX_DOWNLOAD_BYTES, saveLink } from './download.ts';
-import type { Frame } from './frames.ts';
-import { FILES } from './host/protocol.ts';
+import { type Frame, SEND } from './frames.ts';
+import { FILES, MURMUR_MODULE } from './host/protocol.ts';
+import type { Shell } from './shell.ts';
 import { quoted } from './shell-words.ts';
 
+/** The parent of the runs' folders, following the XDG specification. */
+export const RUNS_FOLDER = `"\${XDG_STATE_HOME:-$HOME/.local/state}/murmuration/runs"`;
+const PROGRESS_INTERVAL_MS = 5_000;
 const FETCH_ATTEMPTS = 3;
 const RETRY_MS = 1_000;
 /** A folder with more new files stays on its host. */
@@ -29,6 +24,11 @@ const DIGEST =
   'digest() { { sha256sum || shasum -a 256 || openssl dgst -sha256 -r; } <"$1" 2>/dev/null | cut -c 1-64; };';
 /** Succeeds if a peer has written a checkpoint in the current folder. */
 export const HAS_CHECKPOINTS = `[ -n "$(find ${FILES.state} -name checkpoint 2>/dev/null | head -n 1)" ]`;
+
+/** Defines `ours`, which holds unless a launch with another journal has taken the folder over. */
+export function defineOurs(journal: string): string {
+  return `ours() { grep -q ${journal} ${FILES.job} || ! grep -q '"journal"' ${FILES.job}; } 2>/dev/null;`;
+}
 
 export type Files = ReadonlyMap<string, Uint8Array>;
 
@@ -45,69 +45,19 @@ export interface FolderContents {
   readonly hasCheckpoints: boolean;
 }
 
-/** The folder of one launch on one host. */
-export class RemoteFolder {
-  readonly host: RemoteHost;
+/** The folder of a launch on one host, or the one that all peers of a job share. */
+export class RemoteFolder<Host extends Shell = Shell> {
+  readonly host: Host;
   readonly path: string;
 
-  constructor(host: RemoteHost, path: string) {
+  constructor(host: Host, path: string) {
     this.host = host;
     this.path = path;
-  }
-
-  /**
-   * Creates a private folder in the user's state folder, with verified copies of `files`. If that fails, a folder that
-   * existed already keeps its files, which may include checkpoints. Throws PEER_FAILED.
-   *
-   * @param name The folder's name, or the absolute path that an earlier call has returned.
-   */
-  static async create(
-    host: RemoteHost,
-    name: string,
-    files: Files,
-    options: UploadOptions = {},
-  ): Promise<RemoteFolder> {
-    const enter = `folder=${name.startsWith('/') ? quoted(name) : `${RUNS_FOLDER}/${name}`};
-      [ -d "$folder" ] || existed=false;
-      problem=$(mkdir -p "$folder" 2>&1) || { echo "$problem; to use another folder, export XDG_STATE_HOME in the host's login scripts" >&2; exit 1; };
-      cd "$folder" && folder=$PWD || exit;
-      [ -O . ] || { echo "$folder belongs to another user" >&2; exit 1; };
-      ${RUNNING} ${REFUSE_IF_RUNNING}
-      frame folder "$folder";`;
-    let path = '';
-    const onFrame = ({ kind, payload }: Frame) => {
-      if (kind === 'folder') path = payload;
-    };
-    await upload(host, enter, files, { ...options, onFrame });
-    // Validate the path, because it is later deleted recursively.
-    if (path.startsWith('/') && (path === name || path.endsWith(`/${name}`))) return new RemoteFolder(host, path);
-    throw host.failure({ status: null, message: 'did not report its working folder' });
   }
 
   /** Adds verified copies of `files`. Throws PEER_FAILED, also if the folder has been deleted. */
   upload(files: Files, options: UploadOptions = {}): Promise<void> {
     return upload(this.host, `folder=${quoted(this.path)}; cd "$folder" || exit;`, files, options);
-  }
-
-  /** Returns whether an agent runs in the folder, or else whether it has the state of a peer. Throws PEER_FAILED. */
-  async inspect(): Promise<string> {
-    let found = 'nothing';
-    const script = `${RUNNING} cd ${quoted(this.path)} 2>/dev/null || exit 0;
-      if running; then frame found running; elif [ -d ${FILES.state} ]; then frame found checkpoints; fi;`;
-    await this.host.run(script, ({ kind, payload }) => {
-      if (kind === 'found') found = payload;
-    });
-    return found;
-  }
-
-  /** Returns the key of the run that is going on in this folder. Throws PEER_FAILED. */
-  async readKey(): Promise<Uint8Array> {
-    let key = null as Uint8Array | null;
-    await this.host.run(`cd ${quoted(this.path)} && frame key "$(tail -n 1 ${FILES.key})";`, ({ kind, payload }) => {
-      if (kind === 'key') key = parseSharedKey(payload);
-    });
-    if (key !== null) return key;
-    throw this.host.failure({ status: 1, message: `${this.path} no longer has the key of the run` });
   }
 
   /** Returns null if the folder is gone, or belongs to a launch with another journal. Throws if it cannot be listed. */
@@ -119,7 +69,7 @@ export class RemoteFolder {
       changed="-cnewer ${FILES.copied}"; find ${FILES.copied} $changed >/dev/null 2>&1 || changed=;
       recent="-newer ${FILES.job}"; [ -s ${FILES.job} ] || recent=;
       {
-        find . -type d \\( -path "./${FILES.state}/[0-9]*" -o -path ./${FILES.installed} -exec test -e {}/dist/bin/murmur.js \\; \\) -prune -o \\( -type f -o -type l \\) \\(
+        find . -type d \\( -path "./${FILES.state}/[0-9]*" -o -path ./${FILES.installed} -exec test -e {}/${MURMUR_MODULE} -o -e {}/murmuration/sidecar.mjs \\; \\) -prune -o \\( -type f -o -type l \\) \\(
           -path "./${FILES.work}/*" $changed -o -path "./${FILES.models}/[0-9]*.mur" $recent -o
           ! -path "./${FILES.work}/*" ! -path "./${FILES.models}/[0-9]*.mur" \\) -print && echo end;
       } | awk -v tag="$tag" '{ print tag, "name", $0; fflush() }' >&4;`;
@@ -148,21 +98,6 @@ export class RemoteFolder {
         await delay(attempt * RETRY_MS);
       }
     }
-  }
-
-  /**
-   * Deletes the folder, or only its secrets, after which no agent starts in it. Throws PEER_FAILED.
-   *
-   * @param journal If given, nothing happens once a launch with another journal has taken the folder over.
-   */
-  release(journal: string | null, keepsFiles: boolean): Promise<void> {
-    return this.host.run(`${RUNNING} cd ${quoted(this.path)} 2>/dev/null || exit 0;
-      ${journal === null ? '' : `${defineOurs(journal)} ours || exit 0;`}
-      ${REQUEST_STOP}
-      for second in 1 2 3 4 5; do running || break; frame alive $second; sleep 1; done;
-      ${REMOVE_SECRETS}
-      ${REFUSE_IF_RUNNING}
-      ${keepsFiles ? '' : `cd / && rm -rf ${quoted(this.path)};`}`);
   }
 
   async #fetchOnce(missing: Map<string, string>): Promise<void> {
@@ -214,7 +149,7 @@ export class RemoteFolder {
 }
 
 /** @param enter A script that enters `$folder`, and sets `existed=false` if it has created it. */
-function upload(host: RemoteHost, enter: string, files: Files, options: UploadOptions): Promise<void> {
+export function upload(host: Shell, enter: string, files: Files, options: UploadOptions): Promise<void> {
   let offset = 1;
   const unpack = [...files].map(([file, content]) => {
     const sha256 = createHash('sha256').update(content).digest('hex');
@@ -257,4 +192,16 @@ async function digestOf(file: string): Promise<string> {
 
 export function reasonOf(error: unknown): string {
   return isFailure(error) && error.failure.code === 'PEER_FAILED' ? error.failure.problem : (error as Error).message;
+}
+
+/** Reports the progress of an upload that takes long. */
+export function showingProgress({ name }: Shell, notify: (line: string) => void): UploadOptions {
+  let reportedMs = systemClock.nowMs();
+  return {
+    onProgress: (bytes, total) => {
+      if (systemClock.nowMs() - reportedMs < PROGRESS_INTERVAL_MS) return;
+      reportedMs = systemClock.nowMs();
+      notify(`sent ${formatBytes(bytes)} of ${formatBytes(total)} to ${name}`);
+    },
+  };
 }

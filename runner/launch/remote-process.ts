@@ -5,7 +5,7 @@ import { type Frame, FrameReader } from './frames.ts';
 const KEPT_STDERR_BYTES = 4096;
 /** The most that a login shell may print before the script begins. */
 const MAX_GREETING_BYTES = 2 ** 28;
-/** How long ssh may stay open after the script exits. A background job of the login shell can keep it open forever. */
+/** How long a connection may stay open after the script exits. A background job of the login shell can keep it open forever. */
 const CLOSE_GRACE_MS = 2_000;
 
 export interface RemoteEnd {
@@ -15,7 +15,7 @@ export interface RemoteEnd {
   readonly message: string;
 }
 
-/** One script that runs over one ssh connection. */
+/** One script that runs over one connection. */
 export class RemoteProcess {
   readonly ended: Promise<RemoteEnd>;
   /** Whether the login shell has started the script. */

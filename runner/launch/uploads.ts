@@ -1,4 +1,5 @@
 /** What a launcher brings to its hosts. */
+
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,15 +8,16 @@ import { detectEncoding } from '../../src/support/decode-text.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
 import { packArchive } from './host/archive.ts';
-import { FILES } from './host/protocol.ts';
 import { isEnvironment } from './host/working-copy.ts';
+import { HOSTS_FOLDER } from './launch.ts';
+import { HOST_FOLDER, RECORD_FILE } from './launch-record.ts';
 
 export const MAX_COPY_BYTES = 250_000_000;
 export const MAX_COPY_FILES = 100_000;
 const MAX_IGNORED_FOLDERS = 200;
 
-export function agentModule(): Uint8Array {
-  return readFileSync(new URL(FILES.agent, import.meta.url));
+export function jsonOf(value: unknown): Uint8Array {
+  return Buffer.from(JSON.stringify(value));
 }
 
 /** Packs the built package with what `murmur peer` needs. */
@@ -27,6 +29,17 @@ export function packageArchive(): Uint8Array {
     if (!/^(test|benchmarks)\/|\.d\.c?ts$/.test(name) && lstatSync(path).isFile()) files.set(`dist/${name}`, path);
   }
   return packArchive(files);
+}
+
+/** Packs the Python package, without the optional addon of WebRTC, which a cluster does not need. */
+export function pythonPackageArchive(): Uint8Array {
+  // The Python package's own `murmur` is bundled into that folder.
+  const bundled = fileURLToPath(new URL('.', import.meta.url));
+  const root = existsSync(join(bundled, '__init__.py')) ? bundled : join(bundled, '../../../python/src/murmuration');
+  const names = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(
+    (name) => !/node_modules|__pycache__/.test(name) && lstatSync(join(root, name)).isFile(),
+  );
+  return packArchive(new Map(names.map((name) => [`murmuration/${name}`, join(root, name)])));
 }
 
 interface Rules {
@@ -44,7 +57,7 @@ export interface WorkingCopy {
   readonly ignored: ReadonlyMap<string, string>;
 }
 
-/** Lists a working folder without what git ignores, environments, and the excluded paths. Throws CONFIG_INVALID if it is too large. */
+/** Lists a working folder without what git ignores, environments, other launches, and the excluded paths. Throws CONFIG_INVALID if it is too large. */
 export function workingCopyOf(root: string, excluded: readonly string[]): WorkingCopy {
   const files = new Map<string, string>();
   const folders = new Map<string, string>();
@@ -55,7 +68,7 @@ export function workingCopyOf(root: string, excluded: readonly string[]): Workin
     const rules = [...inherited, ...rulesIn(folder)];
     for (const entry of readdirSync(folder, { withFileTypes: true })) {
       const path = join(folder, entry.name);
-      if (['.git', '__pycache__'].includes(entry.name) || isEnvironment(path)) continue;
+      if (['.git', '__pycache__'].includes(entry.name) || isEnvironment(path) || isOfLaunch(path)) continue;
       const pattern = ignoringPattern(rules, path, entry.isDirectory());
       const isOmitted = pattern !== null || skipped.has(path);
       if (pattern !== null) ignored.set(relative(root, path), pattern);
@@ -80,6 +93,11 @@ export function workingCopyOf(root: string, excluded: readonly string[]): Workin
   };
   visit(resolve(root), parentRules(resolve(root)) ?? []);
   return { files, folders, ignored };
+}
+
+/** Whether a folder is that of another launch, which may hold its key and its checkpoints. */
+function isOfLaunch(path: string): boolean {
+  return HOST_FOLDER.test(path) || [RECORD_FILE, HOSTS_FOLDER].every((name) => existsSync(join(path, name)));
 }
 
 /** Returns a folder and those below it, the shallowest first, up to `MAX_IGNORED_FOLDERS`. */

@@ -2,21 +2,19 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { formatList, formatQuantity } from '../../src/support/format.ts';
-import { DRAFT_PREFIX } from '../../src/system/disk.ts';
-import { FILES, isRelativePath } from '../launch/host/protocol.ts';
-import { journalOf } from '../launch/launch-record.ts';
+import { FILES } from '../launch/host/protocol.ts';
+import { type Collected, HOSTS_FOLDER, type Launch } from '../launch/launch.ts';
+import { journalOf, type SshRecord } from '../launch/launch-record.ts';
 import { writeLogs } from '../launch/merged-logs.ts';
 import { reasonOf } from '../launch/remote-folder.ts';
+import { isModel, localPathOf, resultsAmong } from '../launch/result-files.ts';
 import type { FollowedHost } from './followed-host.ts';
-import { HOSTS_FOLDER, type LaunchedRun } from './ssh-launch.ts';
 
-/** Decides which files of a host's folder are results, and where they belong on the launcher. */
-
-/** The launcher's files besides `FILES`. The folders of launches by version 0.2 have `latest`. */
-const OWN_FILE = /^([\da-f]{12}\.journal|events-\d+\.jsonl|latest)$/;
-/** What a program can create again. */
-const CACHE = /(^|\/)(__pycache__|node_modules)\//;
-const ENVIRONMENT = /^(.*\/)(pyvenv\.cfg|conda-meta\/history)$/;
+/** See `SshLaunch`. */
+export interface LaunchOnHosts extends Launch<SshRecord> {
+  readonly hosts: readonly FollowedHost[];
+  canRestart(host: FollowedHost): boolean;
+}
 
 /** What a host had when its results were fetched. */
 interface Fetched {
@@ -26,24 +24,8 @@ interface Fetched {
   readonly hasSavedFiles: boolean;
 }
 
-export interface Collected {
-  /** Whether this machine has the run's results. */
-  readonly hasResults: boolean;
-  /** Whether every host has ended, and has had its results fetched and its secrets removed. */
-  readonly isComplete: boolean;
-}
-
-/** Whether a run has ended early, with checkpoints from which it can go on. */
-export function isResumable(run: LaunchedRun): boolean {
-  const needed = run.workload.launch.neededPeers(run.peers.length);
-  return (run.hasTrained || run.record.isResumed) && (run.wasStopped || run.finishedShards.length < needed);
-}
-
-/**
- * Fetches the results of each host that has ended, and only then removes what is no longer needed there. It reports what
- * is left, and writes `events.jsonl` and each peer's output. Calling it again only does what is still to do.
- */
-export async function collect(run: LaunchedRun): Promise<Collected> {
+/** See `Launch.collect`. */
+export async function collect(run: LaunchOnHosts): Promise<Collected> {
   const fetched = await fetchResults(run);
   const { folder, metrics, finishedShards } = run;
   const hasResults = run.workload.launch.hasResults({
@@ -58,7 +40,7 @@ export async function collect(run: LaunchedRun): Promise<Collected> {
 }
 
 /** Returns what each host had, or null if it has not ended or some of its results are not here. */
-export function fetchResults(run: LaunchedRun): Promise<(Fetched | null)[]> {
+export function fetchResults(run: LaunchOnHosts): Promise<(Fetched | null)[]> {
   return Promise.all(run.hosts.map((host) => fetchHost(run, host)));
 }
 
@@ -67,15 +49,15 @@ export function describeLost({ name, lost, folder, shards }: FollowedHost): stri
   return `cannot reach ${name} (${lost}); ${left}`;
 }
 
-export function isFetched(run: LaunchedRun, host: FollowedHost): boolean {
+export function isFetched(run: LaunchOnHosts, host: FollowedHost): boolean {
   return existsSync(`${savedFolderOf(run, host)}.fetched`);
 }
 
-function savedFolderOf(run: LaunchedRun, host: FollowedHost): string {
+function savedFolderOf(run: LaunchOnHosts, host: FollowedHost): string {
   return join(run.folder, HOSTS_FOLDER, `${run.hosts.indexOf(host)}`);
 }
 
-async function fetchHost(run: LaunchedRun, host: FollowedHost): Promise<Fetched | null> {
+async function fetchHost(run: LaunchOnHosts, host: FollowedHost): Promise<Fetched | null> {
   const { name, folder } = host;
   if (!host.isOver) {
     if (host.lost !== null) run.notify(`${describeLost(host)}; run murmur stop or murmur fetch when it is back`);
@@ -112,7 +94,7 @@ async function fetchHost(run: LaunchedRun, host: FollowedHost): Promise<Fetched 
 }
 
 /** Names the results that a host's deleted folder has taken with it, if any. */
-function describeLoss(run: LaunchedRun, host: FollowedHost): string | null {
+function describeLoss(run: LaunchOnHosts, host: FollowedHost): string | null {
   const saved = savedFolderOf(run, host);
   const lost = [...host.results].filter((path) => !existsSync(localPathOf(path, run.folder, saved)));
   if (lost.length > 0) return formatList(lost);
@@ -122,7 +104,7 @@ function describeLoss(run: LaunchedRun, host: FollowedHost): string | null {
 }
 
 /** Removes a host's secrets, and its whole folder if all that it holds is safe elsewhere. Returns whether that has worked. */
-async function release(run: LaunchedRun, host: FollowedHost, fetched: Fetched | null, hasResults: boolean) {
+async function release(run: LaunchOnHosts, host: FollowedHost, fetched: Fetched | null, hasResults: boolean) {
   const { name, folder } = host;
   if (fetched?.hasFolder === false) return true;
   if (!host.isOver || folder.host.isUnreachable) return false;
@@ -136,7 +118,7 @@ async function release(run: LaunchedRun, host: FollowedHost, fetched: Fetched | 
   const hasDied = host.ended === null && (run.hasTrained || fetched?.hasCheckpoints === true);
   // A copy of the working folder may hold the script's own checkpoints.
   const mayHoldCheckpoints = run.record.state === null || !run.hasTrained || fetched?.hasSavedFiles;
-  const isNeeded = mayHoldCheckpoints && (isResumable(run) || (run.hasTrained && !hasResults));
+  const isNeeded = mayHoldCheckpoints && (run.isResumable || (run.hasTrained && !hasResults));
   const keeps = fetched === null || hasDied || isNeeded === true;
   try {
     await folder.release(journalOf(run.record), keeps);
@@ -148,35 +130,4 @@ async function release(run: LaunchedRun, host: FollowedHost, fetched: Fetched | 
   else if (fetched !== null)
     run.notify(`the ${fetched.hasCheckpoints ? 'checkpoints' : 'files'} of ${name} remain in ${folder.path}`);
   return true;
-}
-
-function isModel(path: string): boolean {
-  return new RegExp(`^${FILES.models}/\\d+\\.mur$`).test(path);
-}
-
-/** Returns all listed files but the launcher's own, caches and environments. Throws if a path leaves the folder. */
-function resultsAmong(listed: readonly string[], uploaded: readonly string[]): string[] {
-  const own = new Set<string>([...Object.values(FILES), ...uploaded]);
-  const environments = listed.flatMap((path) => ENVIRONMENT.exec(path)?.[1] ?? []);
-  const results = listed.filter(
-    (path) =>
-      !own.has(path) &&
-      !OWN_FILE.test(path) &&
-      !CACHE.test(path) &&
-      !path.startsWith(`${FILES.models}/${DRAFT_PREFIX}`) &&
-      !environments.some((folder) => path.startsWith(folder)),
-  );
-  const invalid = results.find((path) => !isRelativePath(path));
-  if (invalid !== undefined) throw new Error(`cannot fetch a file named ${JSON.stringify(invalid)}`);
-  return results;
-}
-
-/**
- * Returns the local path of a result.
- *
- * @param saved The folder for the files of the working copy. Those that a script has saved above it go beside that.
- */
-function localPathOf(path: string, runFolder: string, saved: string): string {
-  if (isModel(path)) return join(runFolder, path);
-  return path.startsWith(`${FILES.work}/`) ? join(saved, path.slice(FILES.work.length)) : join(`${saved}-parent`, path);
 }

@@ -3,10 +3,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Frame } from '../launch/frames.ts';
 import { type Entry, entrySchema, type ReadyHost } from '../launch/host/protocol.ts';
-import type { RemoteFolder } from '../launch/remote-folder.ts';
 import type { RemoteProcess } from '../launch/remote-process.ts';
 import { FileTail } from '../local/file-tail.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
+import type { AgentFolder } from './agent-folder.ts';
 import { followScript, type HostRequest } from './host-scripts.ts';
 
 const RECONNECT_MS = 2_000;
@@ -27,7 +27,7 @@ export interface FollowedHostInit {
  * several processes may follow one run.
  */
 export class FollowedHost {
-  folder: RemoteFolder;
+  folder: AgentFolder;
   readonly shards: readonly number[];
   readonly mirror: string;
   ready: ReadyHost | null = null;
@@ -51,7 +51,7 @@ export class FollowedHost {
   #remote: RemoteProcess | null = null;
   #request: HostRequest | null = null;
 
-  constructor(folder: RemoteFolder, init: FollowedHostInit) {
+  constructor(folder: AgentFolder, init: FollowedHostInit) {
     this.folder = folder;
     this.shards = init.shards;
     this.mirror = init.mirror;
@@ -86,7 +86,7 @@ export class FollowedHost {
   }
 
   /** Follows another host, which continues this one's journal. */
-  moveTo(folder: RemoteFolder): void {
+  moveTo(folder: AgentFolder): void {
     this.#remote?.abandon('it was replaced');
     this.folder = folder;
     this.ended = this.gone = null;

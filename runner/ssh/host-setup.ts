@@ -1,28 +1,28 @@
+import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { machine, type } from 'node:os';
 import { basename } from 'node:path';
 import { formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
-import { systemClock } from '../../src/system/system-clock.ts';
 import { OLDEST_NODE } from '../../src/version.ts';
 import { FILES, type Job } from '../launch/host/protocol.ts';
-import { journalOf, type LaunchRecord } from '../launch/launch-record.ts';
+import { journalOf, type SshRecord } from '../launch/launch-record.ts';
 import type { LaunchedWorkload } from '../launch/launched-workload.ts';
-import { RemoteFolder, type UploadOptions } from '../launch/remote-folder.ts';
-import { agentModule, packageArchive } from '../launch/uploads.ts';
+import { showingProgress } from '../launch/remote-folder.ts';
+import { jsonOf, packageArchive } from '../launch/uploads.ts';
+import { AgentFolder } from './agent-folder.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { runStartScript, startScript } from './host-scripts.ts';
 import { type PlacedHost, peerStarts } from './placement.ts';
 import { RemoteHost } from './remote-host.ts';
-import type { LaunchedRun } from './ssh-launch.ts';
+import type { SshLaunch } from './ssh-launch.ts';
 
-const PROGRESS_INTERVAL_MS = 5_000;
 /** What an earlier launch has left in a folder for its own agent. */
 const REMOVE_LEFTOVERS = `rm -f ${FILES.stop} ${FILES.dismissed} ${FILES.start} ${FILES.package};`;
 
 export interface HostSetupInit
-  extends Pick<LaunchRecord, 'id' | 'ssh' | 'timeoutSeconds' | 'state' | 'isResumed'>,
+  extends Pick<SshRecord, 'id' | 'ssh' | 'timeoutSeconds' | 'state' | 'isResumed'>,
     Pick<Job, 'port' | 'maxRestarts'> {
   readonly workload: LaunchedWorkload;
   readonly key: Uint8Array;
@@ -53,33 +53,36 @@ export class HostSetup {
     shards: readonly number[],
     runFolder: string,
     more: Files = new Map(),
-  ): Promise<RemoteFolder> {
+  ): Promise<AgentFolder> {
     const { workload, copy, ssh, timeoutSeconds } = this.#init;
     const host = new RemoteHost(name, ssh, timeoutSeconds);
     const job = this.#jobOf(name, shards);
     const files: Files = new Map([...workload.files, ...more]);
     if (copy !== null) files.set(FILES.copy, copy);
-    files.set(FILES.agent, agentModule());
+    files.set(FILES.agent, readFileSync(new URL(FILES.agent, import.meta.url)));
     files.set(FILES.name, Buffer.from(basename(runFolder)));
     files.set(FILES.startScript, Buffer.from(startScript(job)));
     files.set(FILES.job, jsonOf(job));
-    return RemoteFolder.create(host, path, files, { ...this.#showingProgress(host), afterward: REMOVE_LEFTOVERS });
+    return AgentFolder.create(host, path, files, {
+      ...showingProgress(host, this.#notify),
+      afterward: REMOVE_LEFTOVERS,
+    });
   }
 
   /** Like `install`, for a folder that continues a host's journal. */
-  async installAgain(run: LaunchedRun, host: FollowedHost, name: string, path: string): Promise<RemoteFolder> {
+  async installAgain(run: SshLaunch, host: FollowedHost, name: string, path: string): Promise<AgentFolder> {
     const journal: Files = new Map([[journalOf(run.record), await readFile(host.mirror)]]);
     return this.install(name, path, host.shards, run.folder, journal);
   }
 
   /** The secrets are sent last, so that a launch that is cut short leaves none without a record. */
-  async startAgent(folder: RemoteFolder, restarts: number): Promise<void> {
+  async startAgent(folder: AgentFolder, restarts: number): Promise<void> {
     const { variables } = this.#init;
     const { name } = folder.host;
     const startWith = async (files: Files) => {
       let platform = null as string | null;
       await folder.upload(files, {
-        ...this.#showingProgress(folder.host),
+        ...showingProgress(folder.host, this.#notify),
         afterward: runStartScript(restarts),
         onFrame: ({ kind, payload }) => {
           if (kind === 'platform') platform = payload;
@@ -111,7 +114,7 @@ export class HostSetup {
   }
 
   /** Sends the commands of a host's peers, for which its agent waits. All hosts must be ready. */
-  async startPeers(run: LaunchedRun, host: FollowedHost): Promise<void> {
+  async startPeers(run: SshLaunch, host: FollowedHost): Promise<void> {
     const files: Files = new Map();
     if (host.ready!.lacksPackage) {
       this.#package ??= packageArchive();
@@ -129,7 +132,7 @@ export class HostSetup {
       }),
     );
     files.set(FILES.start, jsonOf(peerStarts(this.#init.workload, hosts[run.hosts.indexOf(host)]!, hosts, this.#init)));
-    await host.folder.upload(files, this.#showingProgress(host.folder.host));
+    await host.folder.upload(files, showingProgress(host.folder.host, this.#notify));
   }
 
   #sshAddressesOf({ name, folder }: FollowedHost): Promise<string[]> {
@@ -140,6 +143,7 @@ export class HostSetup {
   #jobOf(host: string, shards: readonly number[]): Job {
     const { workload, port, copy, maxRestarts, timeoutSeconds } = this.#init;
     return {
+      on: 'ssh',
       host,
       journal: journalOf(this.#init),
       program: workload.program,
@@ -151,19 +155,4 @@ export class HostSetup {
       timeoutSeconds,
     };
   }
-
-  #showingProgress({ name }: RemoteHost): UploadOptions {
-    let reportedMs = systemClock.nowMs();
-    return {
-      onProgress: (bytes, total) => {
-        if (systemClock.nowMs() - reportedMs < PROGRESS_INTERVAL_MS) return;
-        reportedMs = systemClock.nowMs();
-        this.#notify(`sent ${formatBytes(bytes)} of ${formatBytes(total)} to ${name}`);
-      },
-    };
-  }
-}
-
-function jsonOf(value: unknown): Uint8Array {
-  return Buffer.from(JSON.stringify(value));
 }

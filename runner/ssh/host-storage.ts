@@ -2,9 +2,9 @@
 import { posix } from 'node:path';
 import { FILES } from '../launch/host/protocol.ts';
 import { HOST_FOLDER } from '../launch/launch-record.ts';
-import { HAS_CHECKPOINTS } from '../launch/remote-folder.ts';
+import { HAS_CHECKPOINTS, RUNS_FOLDER } from '../launch/remote-folder.ts';
 import { quoted } from '../launch/shell-words.ts';
-import { BOOT_ID, RUNNING, RUNS_FOLDER } from './host-scripts.ts';
+import { BOOT_ID, RUNNING } from './host-scripts.ts';
 import type { RemoteHost } from './remote-host.ts';
 
 const PACKAGES_FOLDER = `"\${XDG_CACHE_HOME:-$HOME/.cache}/murmuration/packages"`;

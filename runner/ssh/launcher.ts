@@ -1,16 +1,23 @@
 import { rm } from 'node:fs/promises';
 import { waitUntil } from '../../src/support/notifier.ts';
-import { createLaunchFolder, type LaunchFolderInit, markStarted, recordLaunch } from '../launch/launch-folder.ts';
+import {
+  commonRecord,
+  createLaunchFolder,
+  type LaunchFolderInit,
+  markStarted,
+  recordLaunch,
+} from '../launch/launch-folder.ts';
 import { hostFolderName, randomLaunchId } from '../launch/launch-record.ts';
-import type { RemoteFolder } from '../launch/remote-folder.ts';
+import type { AgentFolder } from './agent-folder.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { HostSetup, type HostSetupInit } from './host-setup.ts';
 import { moveStates, placeShards } from './place-shards.ts';
 import { findReplacements, moveHost } from './replace-hosts.ts';
 import { requireSameCode } from './same-code.ts';
-import type { LaunchedRun } from './ssh-launch.ts';
+import { SshLaunch } from './ssh-launch.ts';
 
 export interface LaunchInit extends LaunchFolderInit, Omit<HostSetupInit, 'id' | 'isResumed'> {
+  readonly resumed: SshLaunch | null;
   /** The host of each peer. */
   readonly hosts: readonly string[];
   readonly allowsDifferentCode: boolean;
@@ -30,7 +37,7 @@ export class Launcher {
   }
 
   /** Creates the run's folder, and starts the agents. If one cannot start, the run has a failure. */
-  async prepare(): Promise<LaunchedRun> {
+  async prepare(): Promise<SshLaunch> {
     const { resumed } = this.#init;
     const assignment = await placeShards(this.#init, this.#notify);
     const shardsOf = (host: string) => assignment.hosts.flatMap((name, shard) => (name === host ? shard : []));
@@ -47,7 +54,7 @@ export class Launcher {
         failures.push(error),
       );
     if (failures.length > 0) {
-      const release = (folder: RemoteFolder) => folder.release(null, earlierFolderOf(folder.host.name) !== undefined);
+      const release = (folder: AgentFolder) => folder.release(null, earlierFolderOf(folder.host.name) !== undefined);
       await Promise.all([
         rm(runFolder, { recursive: true }),
         ...folders.map((folder) => release(folder).catch((error) => failures.push(error))),
@@ -56,13 +63,15 @@ export class Launcher {
       throw failures[0];
     }
     const hosts = folders.map(({ host: { name }, path }) => ({ name, folder: path, shards: shardsOf(name) }));
-    const run = await recordLaunch(runFolder, this.#init, { id: this.#id, hosts });
+    const { ssh, state } = this.#init;
+    const record = { ...commonRecord(this.#id, this.#init), on: 'ssh' as const, ssh, state, hosts };
+    const run = await recordLaunch(runFolder, this.#init, record, SshLaunch);
     await Promise.all(folders.map((folder) => this.#setup.startAgent(folder, 0).catch((error) => run.fail(error))));
     return run;
   }
 
   /** Starts all peers together, once every host is ready. The run has to be followed meanwhile. */
-  async start(run: LaunchedRun): Promise<void> {
+  async start(run: SshLaunch): Promise<void> {
     const { workload, allowsDifferentCode } = this.#init;
     await waitUntil(
       () => run.isEnding || run.hosts.every(({ ready }) => ready !== null),
@@ -82,7 +91,7 @@ export class Launcher {
   }
 
   /** Starts a host again whose folder has lost its files. */
-  async reinstall(run: LaunchedRun, host: FollowedHost): Promise<void> {
+  async reinstall(run: SshLaunch, host: FollowedHost): Promise<void> {
     await this.#setup.installAgain(run, host, host.name, host.folder.path);
     await this.#setup.restartAgent(host);
     await this.#setup.startPeers(run, host);
@@ -92,7 +101,7 @@ export class Launcher {
    * If the resumed run is still going on, and the host file replaces its lost hosts one for one, starts their peers on the
    * new hosts. Returns whether it has. Throws CONFIG_INVALID or PEER_FAILED.
    */
-  async replaceLostHosts(run: LaunchedRun): Promise<boolean> {
+  async replaceLostHosts(run: SshLaunch): Promise<boolean> {
     const { hosts, workload, allowsDifferentCode, args } = this.#init;
     const found = await findReplacements(run, hosts);
     if (found === null) return false;

@@ -1,17 +1,18 @@
 /** Decides which host trains each shard, and brings the shards' checkpoints there. */
 
-import type { LaunchRecord } from '../launch/launch-record.ts';
-import { type RemoteFolder, reasonOf } from '../launch/remote-folder.ts';
+import type { SshRecord } from '../launch/launch-record.ts';
+import { reasonOf } from '../launch/remote-folder.ts';
+import type { AgentFolder } from './agent-folder.ts';
 import { type Assignment, assignShards } from './assign-shards.ts';
 import { RemoteHost } from './remote-host.ts';
 import { prepareResume } from './resume.ts';
-import type { LaunchedRun } from './ssh-launch.ts';
+import type { SshLaunch } from './ssh-launch.ts';
 import { copyState, findStates } from './stored-states.ts';
 
-interface PlacementInit extends Pick<LaunchRecord, 'ssh' | 'timeoutSeconds' | 'state'> {
+interface PlacementInit extends Pick<SshRecord, 'ssh' | 'timeoutSeconds' | 'state'> {
   /** One host per peer, in the order of the host file. */
   readonly hosts: readonly string[];
-  readonly resumed: LaunchedRun | null;
+  readonly resumed: SshLaunch | null;
 }
 
 /** Throws CONFIG_INVALID or PEER_FAILED. */
@@ -28,7 +29,7 @@ export async function placeShards(init: PlacementInit, notify: (line: string) =>
 /** Copies the checkpoints of the shards that change hosts, and names the peers that have none. Throws if none is left. */
 export async function moveStates(
   { hosts, moves, lacking }: Assignment,
-  folders: readonly RemoteFolder[],
+  folders: readonly AgentFolder[],
   { state, resumed, scratch }: PlacementInit & { readonly scratch: string },
   notify: (line: string) => void,
 ): Promise<void> {

@@ -1,10 +1,9 @@
 import { isIPv6 } from 'node:net';
-import { FILES, multiaddrOf, type PeerStart, pathFromHome, type ReadyHost } from '../launch/host/protocol.ts';
+import { hostAddress } from '../../protocols/transports/libp2p/host-port.ts';
+import { FILES, MAX_JOIN_ADDRESSES, type PeerStart, pathFromHome, type ReadyHost } from '../launch/host/protocol.ts';
 import type { LaunchedWorkload } from '../launch/launched-workload.ts';
 import { splitPort } from './hosts-file.ts';
 
-/** The most that a peer accepts. */
-const MAX_JOIN_ADDRESSES = 64;
 /** In a larger swarm, the peers find each other through the first one of each host. */
 const MAX_JOINED_PEERS = 16;
 
@@ -32,19 +31,16 @@ export function peerStarts(
   const targets = all
     .filter(({ rank }) => rank === 0 || all.length <= MAX_JOINED_PEERS)
     .flatMap(({ host, shard, rank }) =>
-      addressesOf(host, own).map((ip, order) => ({ shard, order, address: multiaddrOf(ip, host.ready.ports[rank]!) })),
+      addressesOf(host, own).map((ip, order) => ({ shard, order, address: hostAddress(ip, host.ready.ports[rank]!) })),
     )
     .sort((a, b) => a.order - b.order);
   return own.shards.map((shard, localRank) => ({
     shard,
     port: own.ready.ports[localRank]!,
-    interfaces: ['0.0.0.0', ...(usesIPv6(own) ? ['::'] : [])],
     join: targets.flatMap((target) => (target.shard === shard ? [] : target.address)).slice(0, MAX_JOIN_ADDRESSES),
     relays,
     ...workload.invocationOf({
       shard,
-      localRank,
-      host: own.ready,
       isResumed,
       state: `${pathFromHome(own.ready.home, state ?? `${own.folder}/${FILES.state}`)}/${shard}`,
     }),

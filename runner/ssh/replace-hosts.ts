@@ -1,14 +1,8 @@
-import {
-  hostFolderName,
-  type LaunchRecord,
-  RECORD_FILE,
-  randomLaunchId,
-  recordedHosts,
-} from '../launch/launch-record.ts';
+import { hostFolderName, RECORD_FILE, randomLaunchId, recordedHosts, type SshRecord } from '../launch/launch-record.ts';
 import { RunFolder } from '../local/run-folder.ts';
 import type { FollowedHost } from './followed-host.ts';
 import type { HostSetup } from './host-setup.ts';
-import type { LaunchedRun } from './ssh-launch.ts';
+import type { SshLaunch } from './ssh-launch.ts';
 
 /** A lost host, and the name of the one that takes over its shards. */
 export interface Replacement {
@@ -21,7 +15,7 @@ export interface Replacement {
  * and `names` replaces its lost hosts one for one.
  */
 export async function findReplacements(
-  run: LaunchedRun,
+  run: SshLaunch,
   names: readonly string[],
 ): Promise<{ survivor: FollowedHost; replacements: Replacement[] } | null> {
   const dropped = run.hosts.filter(({ name }) => !names.includes(name));
@@ -41,9 +35,9 @@ export async function findReplacements(
  */
 export async function moveHost(
   setup: HostSetup,
-  run: LaunchedRun,
+  run: SshLaunch,
   { host, name }: Replacement,
-  args: LaunchRecord['args'],
+  args: SshRecord['args'],
 ): Promise<void> {
   const index = run.hosts.indexOf(host);
   const folder = await setup.installAgain(run, host, name, hostFolderName(randomLaunchId(), index));

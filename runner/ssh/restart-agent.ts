@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { journalOf, type LaunchRecord } from '../launch/launch-record.ts';
+import { journalOf, type SshRecord } from '../launch/launch-record.ts';
 import { reasonOf } from '../launch/remote-folder.ts';
 import { withLock } from '../local/locks.ts';
 import type { FollowedHost } from './followed-host.ts';
@@ -10,7 +10,7 @@ export type Reinstall = (host: FollowedHost) => Promise<void>;
 
 interface Run {
   readonly folder: string;
-  readonly record: LaunchRecord;
+  readonly record: SshRecord;
   readonly hosts: readonly FollowedHost[];
   readonly notify: (line: string) => void;
 }

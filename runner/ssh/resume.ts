@@ -5,7 +5,7 @@ import { reasonOf } from '../launch/remote-folder.ts';
 import { fetchResults } from './collect.ts';
 import type { FollowedHost } from './followed-host.ts';
 import { RemoteHost } from './remote-host.ts';
-import type { LaunchedRun } from './ssh-launch.ts';
+import type { SshLaunch } from './ssh-launch.ts';
 import { findStates, type StoredState } from './stored-states.ts';
 
 /**
@@ -13,7 +13,7 @@ import { findStates, type StoredState } from './stored-states.ts';
  * states that remain of that launch. Throws CONFIG_INVALID or PEER_FAILED.
  */
 export async function prepareResume(
-  earlier: LaunchedRun,
+  earlier: SshLaunch,
   { hosts, state }: { readonly hosts: readonly string[]; readonly state: string | null },
   notify: (line: string) => void,
 ): Promise<StoredState[]> {

@@ -4,25 +4,12 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { parse, parseAllDocuments } from 'yaml';
+import { parse } from 'yaml';
 import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();
 const packages = fileURLToPath(new URL('../../node_modules', import.meta.url));
 const deployed = (name: string): string => readFileSync(new URL(`../../deploy/${name}`, import.meta.url), 'utf8');
-
-interface KubernetesObject {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly spec: object;
-}
-const objects: KubernetesObject[] = parseAllDocuments(deployed('kubernetes.yaml')).map((document) => document.toJS());
-
-/** Returns `apps/v1`, or `v1` for the core API group. */
-function kubernetes(object: KubernetesObject): string {
-  const version = object.apiVersion.includes('/') ? object.apiVersion : `core/${object.apiVersion}`;
-  return typed(object, object.kind, `kubernetes-types/${version}.d.ts`);
-}
 
 /** Returns a module that assigns the value to a type from a package, so that the compiler rejects unknown fields. */
 function typed(value: unknown, type: string, file: string): string {
@@ -58,20 +45,13 @@ interface Settings {
 export const value: Settings = ${JSON.stringify(parse(deployed('prometheus.yaml')))};
 `;
 
-test('the Kubernetes, Grafana and Prometheus files contain only known fields', async () => {
-  expect(objects.map(({ kind }) => kind)).toContain('Job');
-  const dashboard = typed(
-    JSON.parse(deployed('grafana-dashboard.json')),
-    'Dashboard',
-    '@grafana/schema/dist/types/index.d.ts',
-  );
-  expect(await mistakesIn([...objects.map(kubernetes), dashboard, prometheus])).toEqual([]);
+const dashboard = (value: unknown) => typed(value, 'Dashboard', '@grafana/schema/dist/types/index.d.ts');
+
+test('the Grafana and Prometheus files contain only known fields', async () => {
+  expect(await mistakesIn([dashboard(JSON.parse(deployed('grafana-dashboard.json'))), prometheus])).toEqual([]);
 });
 
-test('an unknown Kubernetes field is detected', async () => {
-  const job = objects.find(({ kind }) => kind === 'Job')!;
-  const mistaken = { ...job, spec: { ...job.spec, backofLimit: 1 } };
-  expect(await mistakesIn([kubernetes(mistaken)])).toEqual([
-    expect.stringContaining('\'"backofLimit"\' does not exist'),
-  ]);
+test('an unknown field is detected', async () => {
+  const mistaken = { ...JSON.parse(deployed('grafana-dashboard.json')), titel: '' };
+  expect(await mistakesIn([dashboard(mistaken)])).toEqual([expect.stringContaining('\'"titel"\' does not exist')]);
 });

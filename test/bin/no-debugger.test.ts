@@ -31,6 +31,7 @@ test.each([
   'loop/process/sidecar-process.ts',
   'loop/process/model-file-process.ts',
   'runner/ssh/agent/main.ts',
+  'runner/scheduler/task/main.ts',
 ])('%s turns the debugger off first', (entry) => {
   expect(/^import .*/m.exec(readFileSync(pathOf(entry), 'utf8'))![0]).toContain('system/no-debugger.ts');
 });

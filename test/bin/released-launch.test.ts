@@ -4,10 +4,16 @@ import { Workplace } from '../end-to-end/workplace.ts';
 
 const workplace = new Workplace();
 
-test('a launch record of version 1 gives its status and its report', async () => {
-  await cp(new URL('../released/launch-1', import.meta.url), workplace.path('runs/loop'), { recursive: true });
-  const [status, fetched] = [await workplace.run('status', '--json'), await workplace.run('fetch', '--json')];
-  const peer = { state: 'finished', samples: 70 };
-  expect(JSON.parse(status.stdout)).toMatchObject({ hasEnded: true, peers: [peer, peer] });
-  expect([fetched.status, JSON.parse(fetched.stdout).fingerprint]).toEqual([0, '422ddbbdce772057']);
+test.each([
+  ['launch-1', '422ddbbdce772057', [70, 70]],
+  ['launch-2/ssh', '95863cd3b61925e8', [20, 21]],
+  ['launch-2/slurm', 'ff60429a49ef44bc', [20, 21]],
+  ['launch-2/kubernetes', 'ec7731fef4b86614', [20, 21]],
+])('the launch record %s gives its status and its report', async (sample, fingerprint, steps) => {
+  await cp(new URL(`../released/${sample}`, import.meta.url), workplace.path(sample), { recursive: true });
+  const status = await workplace.run('status', sample, '--json');
+  const fetched = await workplace.run('fetch', sample, '--json');
+  const peers = steps.map((samples) => ({ state: 'finished', samples }));
+  expect(JSON.parse(status.stdout)).toMatchObject({ hasEnded: true, peers });
+  expect([fetched.status, JSON.parse(fetched.stdout).fingerprint]).toEqual([0, fingerprint]);
 });

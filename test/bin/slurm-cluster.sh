@@ -31,7 +31,7 @@ for k in 1 2 3; do
 done
 cat > "$SLURM_CONF" << END
 ClusterName=three
-SlurmctldHost=login
+SlurmctldHost=login(10.0.0.10)
 NodeName=n[1-3] CPUs=8
 PartitionName=all Nodes=ALL Default=YES
 SlurmUser=root

@@ -22,7 +22,6 @@ const urlOf = (name: string) => JSON.stringify(new URL(`../../dist/${name}`, imp
 const OWNER = '10.0.0.2';
 const node = (code: string) => `node --input-type=module --eval '${code}'`;
 const RUN = 'murmur plan ../endless.mjs';
-const UNDER_SLURM = 'export SLURM_PROCID=0 SLURM_LOCALID=0 SLURM_NTASKS=2 SLURM_STEP_NODELIST=10.0.0.2';
 
 interface Listener {
   /** The shell command that starts it. */
@@ -56,16 +55,6 @@ const listeners: Record<string, Listener> = {
   },
   'murmur relay': { start: 'murmur relay', ports: 1, key: USER_KEY },
   'murmur watch': { start: 'murmur run ../small.mjs --mode simulated --peers 1; murmur watch', ports: 1 },
-  'deploy/slurm.sh': {
-    start: `${RUN}; ${UNDER_SLURM}; sh ${pathOf('deploy/slurm.sh')} manifest.json results`,
-    ports: 1,
-    key: 'results/swarm.key',
-  },
-  'deploy/slurm-script.sh': {
-    start: `${UNDER_SLURM}; sh ${pathOf('deploy/slurm-script.sh')} results node ../loop.mjs`,
-    ports: 1,
-    key: 'results/swarm.key',
-  },
   'murmuration run': {
     start: `echo 'import { run } from ${urlOf('api/index.js')}; await run("../endless.mjs");' > run.mjs; node run.mjs`,
     ports: 2,
@@ -98,7 +87,7 @@ const listeners: Record<string, Listener> = {
 const delegating = [
   'murmuration compare',
   ...['jax', 'keras', 'lightning', 'mlx', 'mlx_lm', 'transformers', 'ultralytics'].map((name) => `python ${name}`),
-  ...['Containerfile', 'kubernetes.yaml', 'murmur-peer@.service', 'nginx.conf'].map((name) => `deploy/${name}`),
+  ...['Containerfile', 'murmur-peer@.service', 'nginx.conf'].map((name) => `deploy/${name}`),
 ];
 
 /** The entry points that serve nothing. */
@@ -157,9 +146,7 @@ describeOnHosts('with default settings and an empty home folder', () => {
   beforeAll(async () => {
     visitor = await bundledModule(new URL('./visitor.ts', import.meta.url), workplace.folder);
     mkdirSync(workplace.path('tools'));
-    // With one task on this host, srun only has to drop its option.
-    for (const [name, script] of Object.entries({ murmur: `exec node ${builtModule} "$@"`, srun: 'shift; exec "$@"' }))
-      writeFileSync(workplace.path(`tools/${name}`), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    writeFileSync(workplace.path('tools/murmur'), `#!/bin/sh\nexec node ${builtModule} "$@"\n`, { mode: 0o755 });
     const endless = 'peers: 2, target: { value: 1 }, limits: { samples: 1e9 }, data: { ...small.data, train: 200 }';
     await workplace.write('endless.mjs', `import small from './small.mjs'; export default { ...small, ${endless} };`);
     await workplace.write('loop.mjs', noisyLoop({ afterStep: 'await delay(100);', condition: 'true' }));

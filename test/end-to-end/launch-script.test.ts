@@ -6,6 +6,7 @@ import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
 import { openLaunch } from '../../bin/workloads/open-launch.ts';
+import type { SshLaunch } from '../../runner/ssh/ssh-launch.ts';
 import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
 import { BuiltMurmur, until } from './built-murmur.ts';
 import { Cluster, tryKill } from './cluster.ts';
@@ -165,7 +166,7 @@ describeOnHosts('murmur launch of a script', () => {
     const [run] = await readdir(workplace.path('runs'));
     await mkdir(workplace.path('runs/copy'));
     await workplace.write('runs/copy/launch.json', await readFile(workplace.path(`runs/${run}/launch.json`)));
-    const missed = await openLaunch(workplace.path('runs/copy'));
+    const missed = (await openLaunch(workplace.path('runs/copy'))) as SshLaunch;
     const detach = new AbortController();
     missed.fail(new Error('a host seemed lost'));
     const following = missed.follow(detach.signal);

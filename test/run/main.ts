@@ -102,6 +102,7 @@ if (await run(buildIfNeeded(), pythonInstallation(suites))) {
       ...onlyIn('webgpu', vitest(['webgpu'], [], WEBGPU_ENV)),
       ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : []),
     ],
+    onlyIn('root', projects('clusters')),
     [...onlyIn('node', [npmScript('lint'), npmScript('typecheck')]), ...pytest(suites, flags.allowSkips)],
   );
 }

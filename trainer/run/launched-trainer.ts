@@ -1,5 +1,5 @@
 import { basename, posix, relative, resolve, sep } from 'node:path';
-import { FILES, pathFromHome } from '../../runner/launch/host/protocol.ts';
+import { FILES } from '../../runner/launch/host/protocol.ts';
 import type { LaunchedWorkload } from '../../runner/launch/launched-workload.ts';
 import type { WorkingCopy } from '../../runner/launch/uploads.ts';
 import type { DataFingerprint } from '../../runner/local/data-fingerprint.ts';
@@ -52,7 +52,7 @@ export function launchedTrainer(
     name: manifest.name,
     settingsFiles: { 'manifest.json': withoutSource(manifest) },
     target: null,
-    program: { kind: 'trainer', murmur: murmur ?? null },
+    program: { kind: 'trainer', murmur: murmur ?? null, data: data ?? null, metric: manifest.target.metric },
     sources: {},
     files,
     inputsOf: (shards) => {
@@ -77,20 +77,13 @@ export function launchedTrainer(
         ...(testPath ? [input('data.testPath', testPath, fingerprints.test)] : []),
       ];
     },
-    invocationOf: ({ shard, localRank, host, state }) => ({
+    invocationOf: ({ shard, state }) => ({
       command: [
-        ...['peer', '--json', '--run', 'manifest.json', '--key', FILES.key, '--models', FILES.models],
+        ...['peer', '--json', '--run', 'manifest.json', '--models', FILES.models],
         ...['--shard', `${shard}`, '--state', state],
         ...(backend === undefined ? [] : ['--backend', backend]),
-        ...(data === undefined ? [] : ['--data', pathFromHome(host.home, data)]),
       ],
-      // torchrun sets the same variables. Peers on one host use them to divide its CPUs and GPUs.
-      variables: {
-        RANK: `${shard}`,
-        WORLD_SIZE: `${manifest.peers}`,
-        LOCAL_RANK: `${localRank}`,
-        LOCAL_WORLD_SIZE: `${host.ports.length}`,
-      },
+      variables: { RANK: `${shard}`, WORLD_SIZE: `${manifest.peers}` },
     }),
   };
 }

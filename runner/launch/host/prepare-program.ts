@@ -7,9 +7,10 @@ import { configError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import { dataDifference } from '../../local/data-fingerprint.ts';
 import { localModules } from '../../local/local-modules.ts';
-import { checkScript, sourceDigest, workdirOf } from './check-script.ts';
-import { FILES, type Job, pathFromHome, type ReadyHost, type ScriptProgram } from './protocol.ts';
+import { checkScript, requirePythonPackage, sourceDigest, workdirOf } from './check-script.ts';
+import { FILES, type HostJob, pathFromHome, type ReadyHost, type ScriptProgram } from './protocol.ts';
 import { importFromCopy, moduleOrigins, projectModules, runsPython, type ScriptPlace } from './python-imports.ts';
+import { supplyPythonPackage } from './python-package.ts';
 import { isEnvironment, unpackWorkingCopy } from './working-copy.ts';
 
 export interface PreparedProgram extends Pick<ReadyHost, 'sources'> {
@@ -18,7 +19,7 @@ export interface PreparedProgram extends Pick<ReadyHost, 'sources'> {
 }
 
 /** Unpacks the working copy, and sets the variables that the peers inherit. Throws CONFIG_INVALID. */
-export async function prepareProgram(job: Job, signal: AbortSignal): Promise<PreparedProgram> {
+export async function prepareProgram(job: HostJob, signal: AbortSignal): Promise<PreparedProgram> {
   const { program, host, copies } = job;
   if (program.kind === 'trainer') {
     if (copies) unpackWorkingCopy(null);
@@ -27,13 +28,15 @@ export async function prepareProgram(job: Job, signal: AbortSignal): Promise<Pre
   const workdir = workdirOf(program, host);
   const kept = copies ? unpackWorkingCopy(workdir) : [];
   const cwd = copies ? resolve(FILES.work) : workdir;
-  const bin = dirname(checkScript(program.command, cwd, host));
+  const bin = dirname(checkScript(program.command, cwd, job));
   if (isEnvironment(dirname(bin))) process.env['PATH'] = bin + delimiter + process.env['PATH'];
   const place = { command: program.command, cwd, host, signal };
-  if (!copies) return { cwd, sources: await importedSources(program, place), warnings: [] };
   // Otherwise, `uv run` would install the copy into the host's own environment.
   const isLinked = lstatSync(join(cwd, '.venv'), { throwIfNoEntry: false })?.isSymbolicLink();
-  if (isLinked || process.env['UV_PROJECT_ENVIRONMENT']) process.env['UV_NO_SYNC'] = '1';
+  if (copies && (isLinked || process.env['UV_PROJECT_ENVIRONMENT'])) process.env['UV_NO_SYNC'] = '1';
+  await supplyPythonPackage(place);
+  requirePythonPackage(program.command, cwd, job);
+  if (!copies) return { cwd, sources: await importedSources(program, place), warnings: [] };
   const isChecked = !runsPython(program.command) || (await importFromCopy(place, workdir));
   const warnings = [
     ...(isChecked ? [] : [`cannot check which modules Python imports on ${host}`]),
@@ -43,7 +46,7 @@ export async function prepareProgram(job: Job, signal: AbortSignal): Promise<Pre
 }
 
 /** Throws CONFIG_INVALID if an input is missing, and returns a warning for each one that differs from the launcher's. */
-function checkInputs({ host, inputs }: Job): string[] {
+function checkInputs({ host, inputs }: HostJob): string[] {
   return inputs.flatMap(({ field, path, hint, fingerprint }) => {
     const file = path.startsWith(`${FILES.work}/`) || path === FILES.work ? path : pathFromHome(homedir(), path);
     if (!existsSync(file)) throw configError(field, `${host} has no ${file}`, hint);

@@ -1,14 +1,21 @@
-/** The files through which a launcher and a host's agent communicate. See ../README.md. */
+/** The files through which a launcher communicates with a host's agent, or with the tasks of a job. See ../README.md. */
 
-import { isIPv6 } from 'node:net';
 import { posix } from 'node:path';
 import * as z from 'zod';
+import type { MetricName } from '../../../src/config/metrics.ts';
+import { isFailure } from '../../../src/support/errors.ts';
 import type { DataFingerprint } from '../../local/data-fingerprint.ts';
 
 /** All that the launcher and the agent create in a host's folder, except for the journals and the peers' event logs. */
 export const FILES = {
   agent: 'agent.mjs',
   job: 'job.json',
+  /** What a scheduler starts instead of an agent, the script that finds Node for it, and Slurm's batch script. */
+  task: 'task.mjs',
+  taskScript: 'task.sh',
+  batchScript: 'job.sbatch',
+  /** Held by the task that unpacks the archives. */
+  unpacking: 'unpacking.lock',
   startScript: 'start-agent.sh',
   /** The name of the run's folder on the launcher. */
   name: 'run-name',
@@ -51,6 +58,11 @@ export const FILES = {
   followed: 'followed',
 } as const;
 
+/** The command of the built-in trainer, inside the unpacked package. */
+export const MURMUR_MODULE = 'dist/bin/murmur.js';
+/** The most that a peer accepts. */
+export const MAX_JOIN_ADDRESSES = 64;
+
 export interface ScriptProgram {
   readonly kind: 'script';
   readonly command: readonly string[];
@@ -65,7 +77,12 @@ export interface TrainerProgram {
   readonly kind: 'trainer';
   /** See `TrainerLaunchOptions`. */
   readonly murmur: string | null;
+  readonly data: string | null;
+  /** The metric of its progress lines. */
+  readonly metric: MetricName;
 }
+
+export type Program = ScriptProgram | TrainerProgram;
 
 /** A file or folder that a host must have. */
 export interface Input {
@@ -77,17 +94,24 @@ export interface Input {
   readonly fingerprint?: DataFingerprint | null;
 }
 
-export interface Job {
-  /** The host's name in the host file. */
+/** What an agent and a scheduler's task both need to know. */
+export interface HostJob {
+  readonly on: 'ssh' | 'slurm' | 'kubernetes';
+  /** What messages call the place where it runs. */
   readonly host: string;
+  /** The name of the journal, or of the folder with the journals. It identifies the launch. */
   readonly journal: string;
-  readonly program: ScriptProgram | TrainerProgram;
+  readonly program: Program;
   readonly inputs: readonly Input[];
-  readonly shards: readonly number[];
   /** The first port, or null for any free ones. */
   readonly port: number | null;
   readonly copies: boolean;
   readonly maxRestarts: number;
+}
+
+/** The job of an agent. */
+export interface Job extends HostJob {
+  readonly shards: readonly number[];
   readonly timeoutSeconds: number;
 }
 
@@ -97,12 +121,10 @@ export interface Invocation {
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** The agent adds the addresses to the invocation, because a port may have been taken after a reboot. */
+/** The host adds the addresses to the invocation, because a port may have been taken after a reboot. */
 export interface PeerStart extends Invocation {
   readonly shard: number;
   readonly port: number;
-  /** The IP addresses to listen on. */
-  readonly interfaces: readonly string[];
   readonly join: readonly string[];
   readonly relays: readonly string[];
 }
@@ -125,11 +147,11 @@ export function isRelativePath(path: string): boolean {
   return path.split(/[/\\]/).every((part) => !['', '.', '..'].includes(part));
 }
 
-/** A line of a host's journal. */
+/** A line of the journal of a host, or of a task. */
 export const entrySchema = z.discriminatedUnion('type', [
   readySchema,
-  /** The agent has started a process. */
-  z.object({ type: z.literal('start'), shard: z.int() }),
+  /** A peer's process is being started. Under a scheduler, each start may be on another host. */
+  z.object({ type: z.literal('start'), shard: z.int(), host: z.string().optional() }),
   z.object({ type: z.literal('event'), shard: z.int(), event: z.unknown() }),
   z.object({ type: z.literal('output'), shard: z.int(), text: z.string() }),
   z.object({
@@ -151,7 +173,7 @@ export const entrySchema = z.discriminatedUnion('type', [
 export type Entry = z.output<typeof entrySchema>;
 
 /** The exit codes with which a peer needs no restart. The trainer may have missed its target, or have been cut off. */
-export const CLEAN_CODES: Readonly<Record<Job['program']['kind'], readonly (number | null)[]>> = {
+export const CLEAN_CODES: Readonly<Record<Program['kind'], readonly (number | null)[]>> = {
   script: [0],
   trainer: [0, 3, 4],
 };
@@ -160,6 +182,10 @@ export function pathFromHome(home: string, path: string): string {
   return posix.resolve(home, path.replace(/^~(\/|$)/, ''));
 }
 
-export function multiaddrOf(ip: string, port: number): string {
-  return `/ip${isIPv6(ip) ? 6 : 4}/${ip}/tcp/${port}`;
+export function failureEntry(error: Error): Extract<Entry, { type: 'failure' }> {
+  const { field, problem, hint } =
+    isFailure(error) && error.failure.code === 'CONFIG_INVALID'
+      ? error.failure
+      : { field: null, problem: error.message, hint: '' };
+  return { type: 'failure', field, problem, hint };
 }

@@ -161,7 +161,7 @@ function isInside(folder: string, path: string): boolean {
 }
 
 /** Returns the words that start the command's Python, or none if it does not seem to have one. */
-function interpreterOf(command: readonly string[], cwd: string): string[] {
+export function interpreterOf(command: readonly string[], cwd: string): string[] {
   const index = command.findIndex(isPython);
   const isWrapped = WRAPPERS.includes(basename(command[0]!));
   if (index === 0 || (index > 0 && isWrapped)) {

@@ -22,10 +22,11 @@ export class FollowedRun {
   /** Events that each peer sent before it had a shard. */
   readonly #early = new Map<PeerName, PeerEvent[]>();
 
-  constructor(name: string, workload: Workload) {
+  /** @param metrics Those of a launch, which reads its own events. */
+  constructor(name: string, workload: Workload, metrics = new RunMetrics(workload.outline)) {
     this.name = name;
     this.workload = workload;
-    this.metrics = new RunMetrics(workload.outline);
+    this.metrics = metrics;
   }
 
   push(chunk: Buffer): void {

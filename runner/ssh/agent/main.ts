@@ -4,18 +4,18 @@
  */
 import '../../../src/system/no-debugger.ts';
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { homedir, networkInterfaces } from 'node:os';
+import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isFailure } from '../../../src/support/errors.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { Journal } from '../../launch/host/journal.ts';
+import { prefixOf } from '../../launch/host/journaled-peer.ts';
 import { reservePorts } from '../../launch/host/ports.ts';
 import { prepareProgram } from '../../launch/host/prepare-program.ts';
-import { type Entry, FILES, type Job, type PeerStart } from '../../launch/host/protocol.ts';
+import { type Entry, FILES, failureEntry, type Job, type PeerStart } from '../../launch/host/protocol.ts';
 import { savedFiles } from '../../launch/host/working-copy.ts';
-import { findNodeBeside } from '../../launch/shell-words.ts';
 import { namesIn, statsOf } from '../../local/file-stamps.ts';
+import { externalAddresses } from '../../local/interfaces.ts';
 import { LineFile } from '../../local/line-file.ts';
 import { releaseSpace, reserveSpace } from './disk-space.ts';
 import { HostPeers } from './host-peers.ts';
@@ -93,19 +93,6 @@ function flushFolder(): void {
   }
 }
 
-function prefixOf({ program }: Job): string[] {
-  if (program.kind === 'script') return [];
-  if (program.murmur === null) return [process.execPath, findPackage() ?? installPackage()];
-  // With the trap, the shell waits for a peer that is being stopped.
-  return ['/bin/sh', '-c', `trap : TERM; ${findNodeBeside(program.murmur)} ${program.murmur} "$@"`, 'sh'];
-}
-
-function ownAddresses(): string[] {
-  return Object.values(networkInterfaces()).flatMap((each = []) =>
-    each.flatMap(({ address, internal, scopeid }) => (internal || scopeid ? [] : address)),
-  );
-}
-
 function readStarts(): PeerStart[] | null {
   return existsSync(FILES.start) ? JSON.parse(readFileSync(FILES.start, 'utf8')) : null;
 }
@@ -117,12 +104,12 @@ async function run(): Promise<void> {
   const { cwd, sources, warnings } = await prepareProgram(job, signal);
   for (const warning of signal.aborted ? [] : warnings) write({ type: 'notice', text: `warning: ${warning}` });
   const lacksPackage = job.program.kind === 'trainer' && job.program.murmur === null && findPackage() === undefined;
-  const ports = await reservePorts(job, readStarts()?.[0]?.port);
+  const ports = await reservePorts(job.shards.length, job.port, readStarts()?.[0]?.port);
   const { maxRestarts, copies } = job;
   write({
     type: 'ready',
     home: homedir(),
-    addresses: ownAddresses(),
+    addresses: externalAddresses(),
     ports,
     lacksPackage,
     sources,
@@ -133,7 +120,8 @@ async function run(): Promise<void> {
   if (signal.aborted) return;
   flushFolder();
   const starts = readStarts()!.map((start, rank) => ({ ...start, port: ports[rank]! }));
-  peers = new HostPeers(write, { job, restarts, starts, prefix: prefixOf(job), cwd });
+  const prefix = prefixOf(job.program, () => findPackage() ?? installPackage());
+  peers = new HostPeers(write, { job, restarts, starts, prefix, cwd });
   await peers.supervisor.run(signal);
 }
 
@@ -158,11 +146,7 @@ await run().catch((error: Error) => {
   // After a reboot, a port may be taken or a file system not yet mounted.
   if (restarts > 0 && peers === null) interrupt(`cannot start: ${error.message}`);
   if (stopping.signal.reason === 'interruption') return;
-  const given =
-    isFailure(error) && error.failure.code === 'CONFIG_INVALID'
-      ? error.failure
-      : { field: null, problem: error.message, hint: '' };
-  write({ type: 'failure', field: given.field, problem: given.problem, hint: given.hint });
+  write(failureEntry(error));
 });
 releaseSpace();
 if (stopping.signal.reason !== 'interruption') {

@@ -4,9 +4,7 @@ import { dataCacheFolder } from '../../../src/system/cache-folder.ts';
 import { BUILD } from '../../../src/version.ts';
 import { unpackArchive } from '../../launch/host/archive.ts';
 import { which } from '../../launch/host/check-script.ts';
-import { FILES } from '../../launch/host/protocol.ts';
-
-const MODULE = 'dist/bin/murmur.js';
+import { FILES, MURMUR_MODULE } from '../../launch/host/protocol.ts';
 
 /** Returns the `murmur` module of the launcher's build, if this host has it installed or cached. */
 export function findPackage(): string | undefined {
@@ -20,7 +18,7 @@ export function findPackage(): string | undefined {
     const agent = join(each, 'dist/runner/ssh', FILES.agent);
     return existsSync(agent) && readFileSync(agent).equals(readFileSync(FILES.agent));
   });
-  return folder && join(folder, MODULE);
+  return folder && join(folder, MURMUR_MODULE);
 }
 
 /** Unpacks the launcher's package into the cache, or into the run's folder if the cache is not writable. */
@@ -33,7 +31,7 @@ export function installPackage(): string {
     draft = mkdtempSync(`${folder}.`);
   } catch {
     unpackArchive(FILES.package, FILES.installed);
-    return resolve(FILES.installed, MODULE);
+    return resolve(FILES.installed, MURMUR_MODULE);
   }
   try {
     unpackArchive(FILES.package, draft);
@@ -41,9 +39,9 @@ export function installPackage(): string {
   } catch (error) {
     rmSync(draft, { recursive: true, force: true });
     // Another host with the same home folder may have been faster.
-    if (!existsSync(join(folder, MODULE))) throw error;
+    if (!existsSync(join(folder, MURMUR_MODULE))) throw error;
   }
-  return join(folder, MODULE);
+  return join(folder, MURMUR_MODULE);
 }
 
 function cachedFolder(): string {

@@ -50,6 +50,12 @@ test('a copy omits what git ignores at any level, environments, and the results'
   expect(Object.fromEntries(ignored)).toEqual({ 'a.pt': '*.pt', data: 'data/', 'sub/local.txt': '/local.txt' });
 });
 
+test('a copy omits the keys and checkpoints of other launches, wherever they are', () => {
+  const others = ['old/jobs/murmuration-0123456789ab-0/swarm.key', 'old/a/launch.json', 'old/a/hosts/0.journal'];
+  write(Object.fromEntries([...others, '.vscode/launch.json'].map((name) => [name, ''])));
+  expect([...workingCopyOf(root, []).files.keys()]).toEqual(['.vscode/launch.json']);
+});
+
 test('a folder above the limit is refused before any file is read', () => {
   write({ 'weights.bin': '' });
   truncateSync(join(root, 'weights.bin'), MAX_COPY_BYTES + 1);

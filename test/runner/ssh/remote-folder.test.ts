@@ -6,8 +6,8 @@ import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { RemoteFolder } from '../../../runner/launch/remote-folder.ts';
 import { findNodeBeside, quoted, remotePath } from '../../../runner/launch/shell-words.ts';
+import { AgentFolder } from '../../../runner/ssh/agent-folder.ts';
 import { RemoteHost } from '../../../runner/ssh/remote-host.ts';
 import { failureOf } from '../../support/failures.ts';
 
@@ -36,19 +36,19 @@ function loginWith(script: string): Promise<void> {
   return writeFile(join(home, 'login'), `${exports}\n${script}\n`);
 }
 
-async function upload(script: string): Promise<RemoteFolder> {
+async function upload(script: string): Promise<AgentFolder> {
   await loginWith(script);
-  return RemoteFolder.create(new RemoteHost('node1', `sh ${home}/login`, 3), 'run', files);
+  return AgentFolder.create(new RemoteHost('node1', `sh ${home}/login`, 3), 'run', files);
 }
 
-async function outputOf({ host, path }: RemoteFolder, command: string): Promise<string[]> {
+async function outputOf({ host, path }: AgentFolder, command: string): Promise<string[]> {
   const lines: string[] = [];
   const script = `cd ${quoted(path)}; { ${command}; } | relay output;`;
   await host.run(script, ({ payload }) => void lines.push(payload));
   return lines;
 }
 
-const fetchModel = (folder: RemoteFolder) => folder.fetch(new Map([['replicas/0.mur', target]]));
+const fetchModel = (folder: AgentFolder) => folder.fetch(new Map([['replicas/0.mur', target]]));
 
 async function expectRoundTrip(script: string): Promise<void> {
   const folder = await upload(script);
