@@ -27,7 +27,7 @@ export interface DrawnLaunch {
   readonly faults: readonly Fault[];
   /** The host file after the last fault has begun, if the user changes it. */
   readonly laterHosts?: readonly HostName[];
-  /** If set, training goes on until a command has printed this. Otherwise its end races with `attach` and `resume`. */
+  /** If set, training goes on until a command has printed this, and the `laterHosts` train. Otherwise its end races with `attach` and `resume`. */
   readonly trainsUntil?: RegExp;
   /** What the user does after the last fault has begun. */
   readonly commands: readonly (typeof COMMANDS)[number][];

@@ -199,10 +199,18 @@ class FaultyLaunch {
   }
 
   async #endTrainingDuring({ isRunning }: Command): Promise<void> {
-    const { trainsUntil } = this.#drawn;
-    if (trainsUntil) await this.#until(() => !isRunning() || this.#trace.some((line) => trainsUntil.test(line)));
+    const { trainsUntil, laterHosts = [] } = this.#drawn;
+    const hasCome = () =>
+      this.#trace.some((line) => trainsUntil!.test(line)) && laterHosts.every((host) => this.#hasTrainedOn(host));
+    if (trainsUntil) await this.#until(() => !isRunning() || hasCome());
     await delay(3_000);
     this.#endTraining();
+  }
+
+  /** A replacement's journal begins with the entries of the lost host. */
+  #hasTrainedOn(host: HostName): boolean {
+    const started = new RegExp(`"home":"[^"]*/${host}".*"type":"started"`, 's');
+    return this.#lab.filesOn(host).some((file) => file.endsWith('.journal') && started.test(textOf(file)));
   }
 
   #endTraining(): void {
