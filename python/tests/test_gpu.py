@@ -1,6 +1,7 @@
 """The client's code for GPUs, on a simulated one and on fake CUDA tensors."""
 
 import collections
+import concurrent.futures
 import contextlib
 import inspect
 import io
@@ -339,12 +340,37 @@ def doctor(device, folder, planted=""):
     paths = os.pathsep.join(map(str, [folder, ROOT / "python/src"]))
     command = [sys.executable, "-m", "murmuration", "doctor", "--device", device, "--json"]
     result = subprocess.run(command, env={**os.environ, "PYTHONPATH": paths}, capture_output=True, text=True)
+    # A failed test shows what the doctor has found.
+    print(result.stdout)
     return result.returncode, {each["check"]: each["state"] for each in json.loads(result.stdout)["findings"]}
 
 
 def test_the_doctor_passes_on_the_cpu(tmp_path):
     checks = ["software", "device", "copies", "training", "slowdown"]
     assert doctor("cpu", tmp_path) == (0, dict.fromkeys(checks, "good"))
+
+
+def test_the_doctor_waits_for_slow_peers_but_not_for_stalled_ones(monkeypatch):
+    monkeypatch.setattr(_doctor, "STALL_SECONDS", 0.01)
+    slow, failed, stalled = (concurrent.futures.Future() for _ in range(3))
+
+    class Steps:
+        taken = 0
+
+        @property
+        def value(self):
+            self.taken += 1
+            if self.taken == 10:
+                slow.set_result("trained")
+            return self.taken
+
+    assert _doctor._results_of([slow], Steps()) == ["trained"]
+    none = types.SimpleNamespace(value=0)
+    with pytest.raises(TimeoutError, match="neither peer has taken a step"):
+        _doctor._results_of([slow, stalled], none)
+    failed.set_exception(MemoryError())
+    with pytest.raises(MemoryError):
+        _doctor._results_of([stalled, failed], none)
 
 
 def test_the_doctor_names_a_missing_device(tmp_path):
@@ -360,4 +386,5 @@ if "--multiprocessing-fork" in sys.orig_argv:
     Stage.correct = lambda self, slices: (self.dense.host[0].add_(1e-3), correct(self, slices))
 """
     status, states = doctor("cpu", tmp_path, planted)
-    assert (status, states["training"]) == (1, "bad")
+    # Peers that crash or hang are bad too, but have no slowdown.
+    assert (status, states["training"], states["slowdown"]) == (1, "bad", "good")

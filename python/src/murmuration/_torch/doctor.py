@@ -1,6 +1,7 @@
 """`murmur doctor --device`: trains two peers on a device, and prints each finding as a line of JSON."""
 
 import concurrent.futures
+import ctypes
 import json
 import logging
 import multiprocessing
@@ -31,8 +32,12 @@ MAX_EXTRA_STEPS, STEPS_PER_CHECK = 400, 20
 LEARNING_RATE = 0.2
 # The error that may remain, as a fraction of the way to the target.
 TOLERANCE = 0.1
-TIMEOUT_SECONDS = 180
+# Only a hang lasts this long without a step. On a busy machine, all steps together may take longer.
+STALL_SECONDS = 180
 REPORT = "please report this output as a bug, and do not train on this device"
+
+# The steps of both peers. Their processes replace it with a counter that they share with the doctor's.
+_steps = ctypes.c_long()
 
 
 class Model(nn.Module):
@@ -78,6 +83,7 @@ class Workload:
                 each.grad[self._shard :: 16].copy_(each.data[self._shard :: 16])
             self.optimizer.step()
             loss.item()
+            _steps.value += 1
         return (time.perf_counter() - began) / steps
 
     def _launch_load(self) -> Tensor:
@@ -192,14 +198,33 @@ def _run_peers(device: str) -> list[dict[str, Any]]:
     os.environ["MURMUR_KEY"] = secrets.token_hex(32)
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-    pool = concurrent.futures.ProcessPoolExecutor(2, multiprocessing.get_context("spawn"))
+    context = multiprocessing.get_context("spawn")
+    steps = context.RawValue(ctypes.c_long)
+    pool = concurrent.futures.ProcessPoolExecutor(2, context, _count_steps_in, (steps,))
     peers = [pool.submit(run_peer, device, shard, port) for shard in range(2)]
     try:
-        return [each.result() for each in concurrent.futures.as_completed(peers, TIMEOUT_SECONDS)]
+        return _results_of(peers, steps)
     finally:
         # A peer whose partner has failed would wait for it.
         for process in multiprocessing.active_children():
             process.kill()
+
+
+def _count_steps_in(counter: ctypes.c_long) -> None:
+    global _steps
+    _steps = counter
+
+
+def _results_of[T](peers: list[concurrent.futures.Future[T]], steps: ctypes.c_long) -> list[T]:
+    """Waits for as long as the peers take steps. Raises the error of the first that fails, or `TimeoutError`."""
+    while True:
+        before = steps.value
+        done, pending = concurrent.futures.wait(peers, STALL_SECONDS, concurrent.futures.FIRST_EXCEPTION)
+        results = [each.result() for each in done]
+        if not pending:
+            return results
+        if steps.value == before:
+            raise TimeoutError(f"neither peer has taken a step for {STALL_SECONDS} seconds")
 
 
 def _finding(check: str, is_good: bool, found: str, hint: str | None = None) -> dict[str, Any]:
