@@ -1,4 +1,3 @@
-import { isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { hostAddress } from '../../protocols/transports/libp2p/host-port.ts';
 
@@ -11,5 +10,9 @@ export function externalAddresses(): string[] {
 
 /** Returns the multiaddrs on which a peer listens by default: IPv4's, and IPv6's if this machine has such an address. */
 export function onAllInterfaces(port: number): string[] {
-  return ['0.0.0.0', ...(externalAddresses().some(isIPv6) ? ['::'] : [])].map((ip) => hostAddress(ip, port));
+  // A routed host may have its only address on the loopback interface.
+  const hasIPv6 = Object.values(networkInterfaces()).some((each = []) =>
+    each.some(({ family, address, scopeid }) => family === 'IPv6' && address !== '::1' && !scopeid),
+  );
+  return ['0.0.0.0', ...(hasIPv6 ? ['::'] : [])].map((ip) => hostAddress(ip, port));
 }

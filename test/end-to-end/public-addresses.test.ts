@@ -73,14 +73,18 @@ describeOnHosts('peers on hosts with public addresses', () => {
   );
 });
 
-describeOnHosts('the peers of a job on hosts that have only IPv6 addresses', () => {
-  it('meet without any flag', async ({ onTestFinished }) => {
-    const hosts = await Hosts.start({ a: ['fd00::1'], b: ['fd00::2'] });
+describeOnHosts('the peers of a job whose first host is named by an IPv6 address', () => {
+  it.for([
+    ['of its link', 'fd00::1', ['a', 'b']],
+    ['of its loopback interface', 'fd01::1', ['c', 'c']],
+  ] as const)('%s meet without any flag', async ([, first, places], { onTestFinished }) => {
+    const hosts = await Hosts.start({ a: ['fd00::1'], b: ['fd00::2'], c: ['10.0.0.3'] });
     onTestFinished(() => hosts.close());
+    hosts.run('c', 'ip', 'address', 'add', 'fd01::1/128', 'dev', 'lo');
     await workplace.run('plan', 'small.mjs', '--peers=2', '--out=two.json', '--key=swarm.key');
-    const statuses = hosts.names.map(async (host, rank) => {
+    const statuses = places.map(async (host, rank) => {
       const peer = [process.execPath, builtModule, 'peer', '--run=two.json', '--key=swarm.key'];
-      const env = { ...process.env, RANK: `${rank}`, WORLD_SIZE: '2', MASTER_ADDR: 'fd00::1' };
+      const env = { ...process.env, RANK: `${rank}`, LOCAL_RANK: `${rank}`, WORLD_SIZE: '2', MASTER_ADDR: first };
       const [status] = await once(hosts.spawn(host, peer, { cwd: workplace.folder, env, stdio: 'ignore' }), 'close');
       return status;
     });
