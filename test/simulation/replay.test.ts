@@ -42,7 +42,8 @@ test.each([...strategies.keys()])(
   async (strategy) => {
     const { defaults, isShared } = strategyNamed(strategy);
     const { reports, replicas, events } = await swarm({
-      exchange: resolveExchange({ ...fourPeers.exchange, ...defaults, strategy }),
+      exchange: resolveExchange({ ...fourPeers.exchange, ...defaults, strategy }) as ScenarioDefinition['exchange'] &
+        object,
     });
     for (const report of reports) {
       expect(report.fingerprintHolds).toBe(true);
