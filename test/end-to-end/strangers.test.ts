@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { testManifest } from '../support/manifest.ts';
 import { flood } from '../support/strangers.ts';
-import { type BuiltMurmur, until } from './built-murmur.ts';
+import { type BuiltMurmur, type Ended, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
@@ -24,11 +24,18 @@ test('clients without the key that flood and stall receive only a nonce, and the
   const [address] = (await first.told('listening')).addresses;
   const second = workplace.start(...peer, '--shard', '1', '--join', address!);
   const peers = [first, second];
-  await until(() => peers.every((each) => roundOf(each) > 20));
+  let ended: Ended | undefined;
+  void Promise.race(peers.map((each) => each.ended)).then((result) => (ended = result));
+  const trainUntil = (condition: () => boolean) =>
+    until(() => {
+      if (ended !== undefined) throw new Error(`a peer has exited with status ${ended.status}: ${ended.stderr}`);
+      return condition();
+    });
+  await trainUntil(() => peers.every((each) => roundOf(each) > 20));
   const strangers = flood(Number(/tcp\/(\d+)/.exec(address!)![1]));
   onTestFinished(strangers.end);
   const before = peers.map(roundOf);
-  await until(
+  await trainUntil(
     () => strangers.opened() >= AT_LEAST && peers.every((each, index) => roundOf(each) > before[index]! + ROUNDS),
   );
   expect(strangers.mostTold()).toBeLessThanOrEqual(NONCE_BYTES);
