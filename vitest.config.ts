@@ -7,13 +7,13 @@ import { JournalReporter } from './test/run/reporter.ts';
 import { NEEDS, SELECTED, TAGS } from './test/run/suites.ts';
 import { plantedBugsPlugin } from './test/simulation/planted-bugs/plugin.ts';
 
-/** Tests that wait for timeouts, slow links or a warm-up. Only simulations run beside them, at a low priority. */
+/** Tests that wait for timeouts, slow links or a warm-up. Simulations run beside them, at a low priority. */
 const waiting = [
   'test/end-to-end/{homes,lan,launch-lost-host,launch-networks}.test.ts',
   'test/{launch-campaign,soak}/*.test.ts',
 ];
 
-/** Tests that mostly wait for a scheduler, and so run beside the others. */
+/** Tests that mostly wait for a scheduler, and so run beside those too. */
 const onClusters = ['test/launch/*.test.ts'];
 
 /** Tests of real sockets, processes and timers. */

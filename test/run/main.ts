@@ -93,6 +93,7 @@ if (await run(buildIfNeeded(), pythonInstallation(suites))) {
   // Peers that are starved of processor time would never fill the slow links of the tests that wait.
   await run(
     suites.includes('slow') || suites.includes('root') ? projects('waiting') : [],
+    onlyIn('root', projects('clusters')),
     projects('shared', 'isolated').map((command) => ({ ...command, isBackground: true })),
   );
   await run(
@@ -102,7 +103,6 @@ if (await run(buildIfNeeded(), pythonInstallation(suites))) {
       ...onlyIn('webgpu', vitest(['webgpu'], [], WEBGPU_ENV)),
       ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : []),
     ],
-    onlyIn('root', projects('clusters')),
     [...onlyIn('node', [npmScript('lint'), npmScript('typecheck')]), ...pytest(suites, flags.allowSkips)],
   );
 }
