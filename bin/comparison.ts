@@ -1,7 +1,8 @@
 import { Command, Option } from 'commander';
 import { split } from 'shlex';
-import { OWN_STRATEGY, type ScriptCompareOptions, scriptWorkload } from '../loop/compare/workload.ts';
+import { type ScriptCompareOptions, scriptWorkload } from '../loop/compare/workload.ts';
 import type { ScriptScenarioDefinition } from '../loop/script/script-scenario.ts';
+import { OWN_STRATEGY } from '../loop/script/strategies.ts';
 import { runComparison } from '../runner/compare/compare.ts';
 import type { ComparedWorkload, Run } from '../runner/compare/comparison.ts';
 import { tableOf } from '../runner/compare/findings.ts';

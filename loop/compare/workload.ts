@@ -13,12 +13,11 @@ import { formatList } from '../../src/support/format.ts';
 import { directionWarning, parseLoggedTarget } from '../results/logged-target.ts';
 import type { ScriptComponents } from '../script/script-run.ts';
 import { resolveScriptScenario, runNameOf, type ScriptScenarioDefinition } from '../script/script-scenario.ts';
+import { OWN_STRATEGY } from '../script/strategies.ts';
 import { given, type SimulationFlags, withSimulationFlags } from '../simulator/simulation-options.ts';
 import type { MeasuredScript } from './measure-script.ts';
 import type { ScriptResults } from './results.ts';
 
-/** The only strategy of a script's sidecar. */
-export const OWN_STRATEGY = 'adaptive';
 /** Timing stops a script after a few steps. In any unit, this length has enough of them. */
 const TIMED_LENGTH = 100;
 

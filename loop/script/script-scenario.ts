@@ -10,6 +10,9 @@ import { scriptSimulationSchema } from '../../src/config/simulation.ts';
 import { MAX_PEERS, MIN_BUDGET_BYTES_PER_SECOND } from '../../src/config/swarm-config.ts';
 import { configError } from '../../src/support/errors.ts';
 import { knownGreaterIsBetter } from '../../src/support/score-names.ts';
+import { DISTRIBUTED, isStrategyFile, OWN_STRATEGY, RIVALS } from './strategies.ts';
+
+const STRATEGY_NAMES = [OWN_STRATEGY, ...Object.keys(RIVALS), DISTRIBUTED];
 
 const word = z.string().regex(/^[^\0]*$/);
 
@@ -27,6 +30,22 @@ export const scriptScenarioSchema = z.strictObject({
     description: "a program and its arguments, such as ['python', 'train.py']",
   }),
   peers: z.int().min(1).max(MAX_PEERS).default(4).meta({ doc: 'Number of copies.' }),
+  strategy: z
+    .string()
+    .refine(
+      (name) => STRATEGY_NAMES.includes(name) || isStrategyFile(name),
+      `expected ${STRATEGY_NAMES.join(', ')} or a Python file`,
+    )
+    .default(OWN_STRATEGY)
+    .meta({
+      doc: `How the copies exchange: ${STRATEGY_NAMES.map((name) => `\`${name}\``).join(', ')}, or a Python file with your own method.`,
+    }),
+  parameters: z
+    .record(z.string().regex(/^[A-Za-z_]\w*$/), z.union([z.number(), z.boolean(), word]))
+    .default({})
+    .meta({
+      doc: 'Each replaces its `{name}` in the command. Those that the command does not name go to the strategy.',
+    }),
   seed: z
     .int()
     .min(0)
