@@ -26,7 +26,7 @@ const peerLayers = [
 /** And inside `runner/`. */
 const runnerLayers = ['events', 'local', 'keys', 'results', 'simulator', 'compare', 'launch', 'ssh', 'scheduler'];
 /** And inside `loop/`. */
-const loopLayers = ['sidecar', 'process', 'client', 'script', 'results', 'simulator', 'run', 'compare'];
+const loopLayers = ['sidecar', 'process', 'client', 'script', 'results', 'distributed', 'simulator', 'run', 'compare'];
 
 /** Files that nothing imports: the commands, the packages' entry points, and the scenarios that are run by name. */
 const entries = (path: string) =>

@@ -2,6 +2,7 @@ import { basename, extname } from 'node:path';
 import { configError } from '../../src/support/errors.ts';
 import type { LogLevel } from '../process/loop-log.ts';
 import { type Responses, SIDECAR_PROTOCOL_VERSION } from '../process/messages.ts';
+import { STRATEGY_VARIABLE } from '../process/simulator-proxy.ts';
 import { type ChunkSlots, TransferBuffer } from '../process/transfer-buffer.ts';
 import { BufferFile, type BufferStorage, fileStorage } from './buffer-file.ts';
 import { releaseResources, resourcesOf } from './live-swarms.ts';
@@ -100,7 +101,9 @@ const LINEAR_OPTIMIZERS = ['SGD', 'Momentum'];
  *
  * @throws MurmurError with the code CONFIG_INVALID, ADDRESS_UNAVAILABLE, JOIN_FAILED, TENSORS_DIFFER or STATE_UNUSABLE
  */
-export function joinSwarm<Batch>(options: JoinOptions<Batch>): Promise<Swarm> {
+export async function joinSwarm<Batch>(options: JoinOptions<Batch>): Promise<Swarm> {
+  const strategy = process.env[STRATEGY_VARIABLE];
+  if (strategy !== undefined) throw configError('strategy', `${strategy} runs only with PyTorch`, 'use adaptive');
   return joinThrough(childProcess, options);
 }
 

@@ -3,6 +3,8 @@ import { createInterface } from 'node:readline';
 
 /** Holds the socket at which a simulator hosts this script's sidecar. */
 export const SIMULATOR_VARIABLE = 'MURMUR_SIMULATOR';
+/** Names the strategy of a simulation in which no sidecar serves the script. */
+export const STRATEGY_VARIABLE = 'MURMUR_STRATEGY';
 
 /**
  * Makes this process pass its client's requests to a simulator, after a line with the client's process ID. The

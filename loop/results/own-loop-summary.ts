@@ -32,7 +32,11 @@ export function summarizeOwnLoop(
   const lastValues = (name: string) =>
     spread(peersLogging(metrics, name).map(({ logged }) => logged.get(name)!.last.score));
   const fingerprints = [
-    ...new Set(peers.flatMap(({ report }) => (report === null || report.model === 'own' ? [] : report.fingerprint))),
+    ...new Set(
+      peers.flatMap(({ report }) =>
+        report === null || report.model === 'own' || report.model === 'unknown' ? [] : report.fingerprint,
+      ),
+    ),
   ];
   return {
     scenario: run.name,

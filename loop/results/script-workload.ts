@@ -131,6 +131,8 @@ function problemOf(summary: OwnLoopSummary, copies: readonly EndedProcess[]): st
   if (finished + count('left') < copies.length || (finished === 0 && copies.length > 1)) {
     return `only ${finished} of ${copies.length} copies finished the run; call swarm.finish() after the training loop`;
   }
+  // A torch.distributed script does not show its weights.
+  if (summary.fingerprintsEqual === null && finished === copies.length) return null;
   const isEqual =
     (summary.fingerprintsEqual ?? copies.length === 1) && (summary.fingerprint !== null || finished === 0);
   return isEqual ? null : 'the copies ended with different weights';

@@ -11,6 +11,7 @@ import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { type Copy, startCopy } from '../script/copy.ts';
 import { copyEnvironments } from '../script/copy-environments.ts';
+import { withParameters } from '../script/parameters.ts';
 import {
   exitedEarly,
   interruptedEarly,
@@ -70,7 +71,7 @@ export async function execCopies(
         copies[index] = await startCopy({
           ...components,
           index,
-          command: scenario.command,
+          command: withParameters(scenario).command,
           env: { ...environments[index], ...variables },
           outputFile,
         });

@@ -14,7 +14,7 @@ import { runNameOf, type ScriptScenario } from './script-scenario.ts';
 /** How long to wait for the first peer before printing a reminder. Loading a large model can take longer. */
 export const REMIND_AFTER_MS = 60_000;
 const DDP_HINT =
-  'this is a script for DDP, so start it with torchrun, and call murmuration.join_ddp(model, optimizer) in it';
+  'this is a script for DDP, so start it with torchrun, and call murmuration.join_ddp(model, optimizer) in it; to simulate it as it is, pass --strategy distributed';
 
 /** Where a run of a script reports, and how it is stopped. */
 export interface ScriptComponents {

@@ -76,7 +76,7 @@ export const scriptScenarioSchema = z.strictObject({
   mode: z
     .enum(['real', 'simulated'])
     .optional()
-    .meta({ doc: '`real` or `simulated`. Defaults to `simulated` if there is a `simulation`.' }),
+    .meta({ doc: '`real` or `simulated`. Defaults to `simulated` if there is a `simulation` or another `strategy`.' }),
   simulation: scriptSimulationSchema.prefault({}),
 });
 
@@ -99,10 +99,13 @@ export function resolveScriptScenario(definition: ScriptScenarioDefinition): Scr
     name: 'a scenario with a command',
     hint: (field) => `correct ${field}`,
   });
+  const isRival = scenario.strategy !== OWN_STRATEGY;
+  if (isRival && mode === 'real')
+    throw configError('strategy', `${scenario.strategy} runs only in the simulator`, 'use --mode simulated');
   return {
     ...scenario,
     target: target === undefined ? null : { ...target, better: target.better ?? directionOf(target.metric) },
-    mode: mode ?? (definition.simulation === undefined ? 'real' : 'simulated'),
+    mode: mode ?? (definition.simulation === undefined && !isRival ? 'real' : 'simulated'),
   };
 }
 

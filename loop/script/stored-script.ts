@@ -6,6 +6,7 @@ import type { RunFolder } from '../../runner/local/run-folder.ts';
 import { changedInputs, readInputs, readSettings, writeInputs } from '../../runner/local/run-inputs.ts';
 import { configError } from '../../src/support/errors.ts';
 import { hasCommand, type ScriptScenario, type ScriptScenarioDefinition } from './script-scenario.ts';
+import { isStrategyFile } from './strategies.ts';
 
 export const SCENARIO_FILE = 'scenario.json';
 
@@ -24,9 +25,11 @@ export async function storeScenario(
 /** Writes the scenario, and the fingerprints of the script's modules and of the files that its arguments name. */
 export async function storeScript(folder: RunFolder, scenario: ScriptScenario): Promise<void> {
   await storeScenario(folder, scenario);
-  const { command, mode, simulation } = scenario;
+  const { command, mode, simulation, strategy } = scenario;
   const working = process.cwd();
-  const named = command.slice(1).map((word) => resolve(word.replace(/^[\w.-]+=/, '')));
+  const named = [...command.slice(1), ...[strategy].filter(isStrategyFile)].map((word) =>
+    resolve(word.replace(/^[\w.-]+=/, '')),
+  );
   const paths = [...localModules(command, working), ...named.filter((path) => statsOf(path)?.isFile())];
   const settings = mode === 'simulated' && simulation.step.ms === 'measured' ? [] : [SCENARIO_FILE];
   await writeInputs(folder, { processes: null, working, settings, paths });

@@ -2,11 +2,15 @@ import { join } from 'node:path';
 import type { RunFolder } from '../../runner/local/run-folder.ts';
 import type { SimulatedSetup } from '../../runner/results/summary/simulation-lines.ts';
 import { spread } from '../../runner/results/summary/summary.ts';
+import { configError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
+import { simulateRanks } from '../distributed/simulate-ranks.ts';
+import { withParameters } from '../script/parameters.ts';
 import { exitedEarly, interruptedEarly, type ScriptComponents, type ScriptRun } from '../script/script-run.ts';
 import type { ScriptScenario } from '../script/script-scenario.ts';
 import { storeScenario } from '../script/stored-script.ts';
-import { ScriptSimulator } from './script-simulator.ts';
+import { DISTRIBUTED, OWN_STRATEGY } from '../script/strategies.ts';
+import { ScriptSimulator, type ScriptSimulatorInit } from './script-simulator.ts';
 
 /** The first steps compile and allocate. */
 const WARM_UP_STEPS = 3;
@@ -23,8 +27,8 @@ export async function simulateScript(
   const setup = setupOf(scenario, await stepMsOf(components, scenario, folder.path));
   if (scenario.simulation.step.ms === 'measured')
     await storeScenario(folder, { ...scenario, simulation: { ...scenario.simulation, step: setup.step } });
-  const simulator = new ScriptSimulator(components, {
-    ...scenario,
+  const init: ScriptSimulatorInit & ScriptScenario = {
+    ...withParameters(scenario),
     setup,
     outputFileOf: (index) => folder.file(`output-${index}.log`),
     log(event) {
@@ -32,7 +36,9 @@ export async function simulateScript(
       components.onEvent?.(event);
     },
     trace: setup.trace ? (line) => folder.trace(line) : undefined,
-  });
+  };
+  if (scenario.strategy !== OWN_STRATEGY) return { ...(await simulateRanks(components, init)), simulation: setup };
+  const simulator = new ScriptSimulator(components, init);
   return { ...(await simulator.run()), simulation: setup, learningRates: simulator.learningRates.points };
 }
 
@@ -43,13 +49,19 @@ export async function stepMsOf(
   folder: string,
 ): Promise<number> {
   if (scenario.simulation.step.ms !== 'measured') return scenario.simulation.step.ms;
+  if (scenario.strategy === DISTRIBUTED)
+    throw configError(
+      'simulation.step.ms',
+      `cannot be measured for the strategy ${DISTRIBUTED}`,
+      'give a step time, such as 50ms',
+    );
   const times: number[] = [];
   const enough = linkedAbort(signal);
   const outputFile = join(folder, 'output-timing.log');
   const simulator = new ScriptSimulator(
     { notify, output, signal: enough.signal, gpuParts: gpuParts ?? scenario.peers },
     {
-      ...scenario,
+      ...withParameters(scenario),
       peers: 1,
       setup: { ...setupOf(scenario, MIN_STEP_MS), faults: [] },
       outputFileOf: () => outputFile,
@@ -67,6 +79,7 @@ export async function stepMsOf(
   return ms;
 }
 
-export function setupOf({ simulation, seed = DEFAULT_SEED }: ScriptScenario, ms: number): SimulatedSetup {
-  return { ...simulation, seed, step: { ...simulation.step, ms } };
+export function setupOf({ simulation, strategy, seed = DEFAULT_SEED }: ScriptScenario, ms: number): SimulatedSetup {
+  const coding = strategy === OWN_STRATEGY ? simulation.coding : 'free';
+  return { ...simulation, seed, coding, step: { ...simulation.step, ms } };
 }

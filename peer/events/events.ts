@@ -90,7 +90,7 @@ export interface Progress {
 /** What a long transfer carries: a region of tensors, a snapshot, or the closing passes of an own loop. */
 export const transferContents = ['start', 'constants', 'buffers', 'snapshot', 'residual'] as const;
 
-export const finalModels = ['shared', 'differs', 'own'] as const;
+export const finalModels = ['shared', 'differs', 'own', 'unknown'] as const;
 
 /** A peer's final report. It becomes a row of the summary, and the runner compares it with the other peers' reports. */
 export interface PeerReport extends ReportedScores {
@@ -139,7 +139,7 @@ export interface PeerReport extends ReportedScores {
   readonly missingShards?: readonly number[] | undefined;
   /**
    * Only for an own loop: whether it ended with the `shared` model, with one that `differs` outside the shared sum, or
-   * with its `own` replica because it left without finishing.
+   * with its `own` replica because it left without finishing. That of a `torch.distributed` script is `unknown`.
    */
   readonly model?: (typeof finalModels)[number] | undefined;
   /** Only for an own loop that has finished: the fraction of its replica's change that the final model lacks. */

@@ -16,8 +16,9 @@ from ._core.errors import MurmurationError
 from ._core.evaluation import Scores
 from ._core.membership import Summary
 from ._core.scenario_seed import seed_from_environment as _seed_from_environment
+from ._distributed.trace import log
 
-__all__ = ["MurmurationError", "Scores", "Summary", "Swarm", "join", "join_ddp", "load"]
+__all__ = ["MurmurationError", "Scores", "Summary", "Swarm", "join", "join_ddp", "load", "log"]
 
 _seed_from_environment()
 

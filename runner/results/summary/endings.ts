@@ -24,7 +24,8 @@ export interface ModelAgreement {
  */
 export function agreement(peers: readonly PeerMetrics[]): ModelAgreement {
   const ended = peers.flatMap((peer) => (peer.report === null ? [] : { report: peer.report, ending: endingOf(peer) }));
-  if (ended.length < Math.min(2, peers.length)) return { vectorsEqual: null, fingerprintsEqual: null };
+  if (ended.length < Math.min(2, peers.length) || ended.some(({ report }) => report.model === 'unknown'))
+    return { vectorsEqual: null, fingerprintsEqual: null };
   const reports = ended.map(({ report }) => report);
   const fullest = reports.reduce((most, report) => (updatesIn(report) > updatesIn(most) ? report : most));
   const compared = ended.filter(({ report, ending }) => ending === 'finished' || !isWithin(report, fullest));

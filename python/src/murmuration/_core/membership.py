@@ -23,6 +23,7 @@ from .peer import BestModel
 from .results import ResultLog
 from .schedule import Schedule
 from .state_file import StateFile
+from .strategy import refuse_rival
 from .syncs import Syncs
 from .weights import Site, Weights
 
@@ -73,6 +74,7 @@ class Membership:
 
     # A subclass calls `_join` once, and `_count` after each step.
     def __init__(self, weights: Weights, site: Site, probe: LossProbe | None, options: Mapping[str, Any]) -> None:
+        refuse_rival()
         self.peers = 1
         self._site = site
         self._syncs = Syncs(weights, site, probe, self._on_response)

@@ -1,16 +1,15 @@
 """Applies a scenario's seed, so that a script without a seed of its own repeats too."""
 
-import importlib.abc
+import functools
 import multiprocessing
 import os
 import random
 import sys
 from collections.abc import Callable
-from importlib.machinery import ModuleSpec
-from types import ModuleType
-from typing import Any
 
-_SEEDERS: dict[str, Callable[[Any, int], object]] = {
+from .after_import import after_import
+
+_SEEDERS: dict[str, Callable[..., object]] = {
     "numpy": lambda numpy, seed: numpy.random.seed(seed),
     "torch": lambda torch, seed: torch.manual_seed(seed),
     "mlx.core": lambda mlx, seed: mlx.random.seed(seed),
@@ -31,7 +30,8 @@ def seed_from_environment() -> None:
         random.seed(seed)
     for name in (_SEEDERS.keys() & sys.modules.keys()) - seeded:
         _SEEDERS[name](sys.modules[name], seed)
-    sys.meta_path.insert(0, _SeedOnImport(seed))
+    for name in _SEEDERS.keys() - sys.modules.keys():
+        after_import(name, functools.partial(_SEEDERS[name], seed=seed))
 
 
 def _seeded_by_script() -> set[str]:
@@ -42,27 +42,3 @@ def _seeded_by_script() -> set[str]:
         "numpy": numpy is not None and numpy.random.mtrand._rand._bit_generator._seed_seq is None,
     }
     return {name for name, is_seeded in checks.items() if is_seeded}
-
-
-class _SeedOnImport(importlib.abc.MetaPathFinder):
-    """Seeds the libraries that a script imports after this package."""
-
-    def __init__(self, seed: int) -> None:
-        self._seed = seed
-
-    def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> ModuleSpec | None:
-        if name not in _SEEDERS:
-            return None
-        others = sys.meta_path[sys.meta_path.index(self) + 1 :]
-        spec = next(filter(None, (each.find_spec(name, path, target) for each in others)), None)
-        if spec is None or spec.loader is None:
-            return spec
-        execute = spec.loader.exec_module
-
-        def execute_and_seed(module: ModuleType) -> None:
-            execute(module)
-            if module.__name__ == name:
-                _SEEDERS[name](module, self._seed)
-
-        spec.loader.exec_module = execute_and_seed  # type: ignore[method-assign]
-        return spec

@@ -12,6 +12,7 @@ from torch import Tensor, nn
 from torch.nn.parallel import DistributedDataParallel
 from torch.optim import Optimizer
 
+from .._core.strategy import refuse_rival
 from .ddp_checks import refusal, require_separable, wrappers_in, wrappers_of
 from .ddp_job import DdpJob
 from .group import Group, machine_id
@@ -47,6 +48,7 @@ def join_ddp(
     Raises:
         MurmurationError: If the job needs an all-reduce in every step, or its peers cannot reach each other.
     """
+    refuse_rival()
     _require_own_launcher()
     model = model if isinstance(model, nn.Module) else nn.ModuleList(model)
     if not dist.is_available() or not dist.is_initialized() or dist.get_world_size() == 1:

@@ -13,6 +13,7 @@ import torch.distributed as dist
 from torch import Tensor
 
 from .._core.errors import MurmurationError
+from .._core.strategy import has_rival
 from .model_tensor import ModelTensor
 
 
@@ -27,7 +28,8 @@ class Group:
     """The processes that share one peer. The first talks to the swarm. Without a process group, this one is alone."""
 
     def __init__(self) -> None:
-        is_initialized = dist.is_available() and dist.is_initialized()
+        # The ranks of a rival are peers of their own.
+        is_initialized = dist.is_available() and dist.is_initialized() and not has_rival()
         self._use(range(dist.get_world_size()) if is_initialized else range(1), None, None)
         self._announced: list[Callable[..., object]] = []
 

@@ -1,6 +1,6 @@
 import os
 from collections.abc import Iterable, Sequence
-from typing import Any, Literal
+from typing import Any, Literal, cast
 
 import torch
 from torch import nn
@@ -12,6 +12,7 @@ from .._core.logging import info
 from .._core.loss_probe import LossProbe, Untrusted
 from .._core.seeds import own_seed
 from .._core.share import length_of
+from .._core.strategy import has_rival
 from .atomic_save import make_saves_atomic
 from .averages import MovingAverage
 from .data.sampler import seed_host_generators
@@ -160,6 +161,9 @@ def join(
     options["untrusted"] = probe is not None
     partitioned = zero.optimizer_of(model)
     optimizers = optimizers_of(optimizer) if partitioned is None else [partitioned]
+    schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
+    if has_rival():
+        return _join_rival(model, optimizers, options, bool(broadcast_buffers), schedulers, loader, seed)
     group = Group()
     is_ddp_job = group.is_distributed and group.is_leader and isinstance(model, nn.parallel.DistributedDataParallel)
     one_peer = f"the {group.size} ranks of this process group are one peer, and all-reduce their gradients as usual"
@@ -171,7 +175,6 @@ def join(
         swarm._warn("GROUP_ALONE", f"this process group is the only peer, so nothing is exchanged; {hint}")
     if swarm.peers > 1:
         make_saves_atomic()
-    schedulers = list(scheduler) if isinstance(scheduler, Sequence) else [scheduler]
     # The checkpoint restores such a scheduler. Advancing it once per step would run it far past its end.
     if max_steps is not None or swarm._loop_state is None or not swarm._loop_state.has_epoch_scheduler:
         for each in schedulers:
@@ -190,11 +193,37 @@ def join(
             swarm._schedule_check = ScheduleCheck(found, batches, length_of(loader), swarm.steps, swarm._warn)
     if seed is not None:
         swarm._shares_data |= loader is None and not swarm._privacy.is_active
-        seed = own_seed(seed, swarm.shard, group.rank, swarm.steps)
-        seed_host_generators(seed)
-        torch.manual_seed(seed)
+        _reseed(own_seed(seed, swarm.shard, group.rank, swarm.steps))
         swarm._privacy.reseed()
     return swarm
+
+
+def _join_rival(
+    model: nn.Module,
+    optimizers: Sequence[Optimizer],
+    options: dict[str, Any],
+    broadcast_buffers: bool,
+    schedulers: Sequence[object],
+    loader: Iterable[Any] | None,
+    seed: int | None,
+) -> Swarm:
+    """Gives a rival the same data, schedule and seeds as the sidecar."""
+    from .._distributed.rival_swarm import RivalSwarm
+
+    swarm = RivalSwarm(model, optimizers, options, broadcast_buffers)
+    make_saves_atomic()
+    for each in schedulers:
+        follow(swarm.schedule, each)
+    if loader is not None:
+        split_loader(loader, swarm.shard, swarm.peers, seed or 0)
+    if seed is not None:
+        _reseed(own_seed(seed, swarm.shard, 0, swarm.steps))
+    return cast(Swarm, swarm)
+
+
+def _reseed(seed: int) -> None:
+    seed_host_generators(seed)
+    torch.manual_seed(seed)
 
 
 def optimizers_of(given: Optimizer | Sequence[Optimizer] | None) -> list[Optimizer]:

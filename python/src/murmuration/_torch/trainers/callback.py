@@ -14,6 +14,7 @@ from ..._core.evaluation import with_direction
 from ..._core.membership import Summary
 from ..._core.share import length_of
 from ..._core.state_file import planning
+from ..._core.strategy import refuse_rival
 from ..data.split import cycle_loader, is_splittable, is_stream, split_loader, split_stream
 from ..join import join
 from ..swarm import Swarm
@@ -44,6 +45,7 @@ class JoiningCallback:
         directions: Mapping[str, bool],
     ) -> Swarm:
         """Takes the trainer's own step count, its total, its samples per step, and what `with_direction` needs."""
+        refuse_rival()
         max_steps = self._max_steps
         if max_steps == "auto":
             if not 0 < planned_steps < math.inf:

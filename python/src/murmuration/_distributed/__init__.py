@@ -1,0 +1,1 @@
+"""Runs `torch.distributed` on the simulator's links. See loop/distributed/README.md."""
