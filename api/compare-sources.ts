@@ -16,9 +16,10 @@ export async function compareSources(sources: readonly unknown[], options: Compa
   const { progress, signal = new AbortController().signal, ...flags } = options;
   const peers = flags.peers === undefined ? undefined : [flags.peers].flat();
   const components = libraryComponents(progress, signal);
-  const script = sources.length === 1 ? await scriptOf(sources[0], { ...options, peers: undefined }) : null;
+  const script = sources.length === 1 ? await scriptOf(sources[0], { ...options, peers: undefined, set: [] }) : null;
   if (script === null && options.baseline)
     throw configError('baseline', 'applies only to a script', 'add one-machine to the strategies');
+  if (script === null && options.rivals) throw configError('rivals', 'applies only to a script', 'use strategies');
   const workload: ComparedWorkload = script
     ? scriptWorkload(scriptComponents(progress, signal), script, { ...flags, peers })
     : await trainerWorkload(components, sources as ScenarioSource[], { ...flags, peers });
@@ -27,9 +28,10 @@ export async function compareSources(sources: readonly unknown[], options: Compa
 }
 
 /** Returns the flags of `murmur compare` that correspond to the options. */
-function argumentsOf({ set = [], baseline, maxMinutes, ...rest }: CompareOptions): string[] {
+function argumentsOf({ set = [], rivals = [], baseline, maxMinutes, ...rest }: CompareOptions): string[] {
   const flags = [
     ...Object.entries({ ...rest, 'max-minutes': maxMinutes, baseline: baseline && join([...baseline]) }),
+    ...rivals.map((command) => ['rival', join([...command])]),
     ...set.map((text) => ['set', text]),
   ];
   return flags.flatMap(([name, value]) => {

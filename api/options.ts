@@ -47,6 +47,8 @@ const shapes = {
     steps: strings,
     mode: z.enum(['simulated', 'real', 'hosts']),
     tune: z.boolean(),
+    trials: integer(1, 1_000),
+    rivals: z.array(strings.min(1)),
     out: path,
     signal,
     progress,

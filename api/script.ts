@@ -18,7 +18,7 @@ import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioOptions } from './run-options.ts';
 import { guardCallback } from './support.ts';
 
-const TRAINER_OPTIONS = ['backend', 'processes', 'tune', 'jobs'];
+const TRAINER_OPTIONS = ['backend', 'processes', 'jobs'];
 
 /** Returns the definition with its overrides, or null for a scenario of the trainer. Throws CONFIG_INVALID. */
 export async function scriptOf(source: unknown, options: ScenarioOptions): Promise<ScriptScenarioDefinition | null> {

@@ -4,9 +4,8 @@ import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { type TrainerCompareOptions, trainerWorkload } from '../trainer/compare/workload.ts';
 import { type CompareFlags, compareAndPrint, compareScript, takesComparison } from './comparison.ts';
-import { parseJobs } from './flags.ts';
+import { backendHelp, parseBackend, parseJobs } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
-import { takesOverrides } from './scenario-flags.ts';
 import { refuseOptions, scriptIn } from './script/arguments.ts';
 import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
 
@@ -16,28 +15,26 @@ Examples:
   murmur compare scenario.ts --strategies adaptive,one-machine --peers 2,4,8
   murmur compare --target loss=2.1 --links 20mbit --steps 300ms -- python train.py`;
 
-export const compareCommand = takesOverrides(
-  takesComparison(
-    new Command('compare')
-      .description('measure time to target: of each exchange strategy, or of your own script alone and in swarms')
-      .argument(
-        '<name|file...>',
-        'built-in scenarios (see murmur list) or their files, or -- and the command of a training script',
-      ),
-  ),
+export const compareCommand = takesComparison(
+  new Command('compare')
+    .description('measure time to target: of each exchange strategy, or of your own script alone and in swarms')
+    .argument(
+      '<name|file...>',
+      'built-in scenarios (see murmur list) or their files, or -- and the command of a training script',
+    ),
 )
-  .option('--tune', "tune every strategy's learning rate first (default: only that of one machine)")
+  .option('--backend <name>', backendHelp, parseBackend)
   .option('--no-tune', "keep the scenario's learning rate on one machine too")
   .option('--jobs <n>', 'simulated runs to make at once (default: one per core, if the memory allows)', parseJobs)
   .addHelpText('after', EXAMPLES)
-  .action(async (named: string[], flags: CompareFlags & Pick<TrainerCompareOptions, 'set'>, command: Command) => {
-    const script = await scriptIn(named, flags.set);
+  .action(async (named: string[], flags: CompareFlags, command: Command) => {
+    const script = await scriptIn(named);
     if (script !== null) {
-      refuseOptions(command, ['tune', 'jobs', 'backend'], 'the built-in trainer');
+      refuseOptions(command, [...(flags.tune ? [] : ['tune']), 'jobs', 'backend'], 'the built-in trainer');
       process.exitCode = await compareScript(besideScenario(script, named[0]!), flags);
       return;
     }
-    refuseOptions(command, ['target', 'latency', 'baseline', 'timeout'], 'a script');
+    refuseOptions(command, ['target', 'latency', 'baseline', 'rival', 'timeout'], 'a script');
     process.exitCode = await compareScenarios(named, flags, flags.json ?? false);
   });
 

@@ -2,24 +2,35 @@ import { Command, Option } from 'commander';
 import { split } from 'shlex';
 import { type ScriptCompareOptions, scriptWorkload } from '../loop/compare/workload.ts';
 import type { ScriptScenarioDefinition } from '../loop/script/script-scenario.ts';
-import { OWN_STRATEGY } from '../loop/script/strategies.ts';
+import { OWN_STRATEGY, RIVALS } from '../loop/script/strategies.ts';
 import { runComparison } from '../runner/compare/compare.ts';
 import type { ComparedWorkload, Run } from '../runner/compare/comparison.ts';
-import { tableOf } from '../runner/compare/findings.ts';
+import { TUNED_COLUMN, tableOf } from '../runner/compare/findings.ts';
 import { DEFAULT_MINUTES } from '../runner/compare/more-seeds.ts';
 import { MAX_SEEDS } from '../runner/compare/remedies.ts';
 import { type Section, sweepsOf, sweepTable } from '../runner/compare/sweep.ts';
+import { DEFAULT_TRIALS } from '../runner/compare/tuning/tune.ts';
 import type { ProgressOutput } from '../runner/local/progress-output.ts';
 import { configError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
 import { exitStatus } from './exit-status.ts';
-import { parseLengths, parseList, parseMinutes, parsePeers, parseSeed, parseSeeds } from './flags.ts';
+import {
+  collect,
+  parseLengths,
+  parseList,
+  parseMinutes,
+  parsePeers,
+  parseSeed,
+  parseSeeds,
+  parseTrials,
+} from './flags.ts';
 import { columns, printNotice } from './output.ts';
 import { targetOption } from './report.ts';
 import { withScriptComponents } from './script/execute.ts';
 import { takesSimulation } from './script/simulation-flags.ts';
 
-export interface CompareFlags extends ScriptCompareOptions {
+export interface CompareFlags extends Omit<ScriptCompareOptions, 'rivals'> {
+  rival?: string[][];
   json?: boolean;
 }
 
@@ -38,8 +49,20 @@ export function takesComparison(command: Command): Command {
       .option(
         '--baseline <command>',
         'a separate command for one machine, such as "python train.py --all-sites"',
-        parseBaseline,
+        (text) => parseCommand('--baseline', text),
       )
+      .option(
+        '--rival <command>',
+        'a script with its own torch.distributed code, as one more system (repeatable)',
+        (text, earlier: readonly string[][] = []) => [...earlier, parseCommand('--rival', text)],
+      )
+      .option(
+        '--set <[system:]path=value>',
+        'set a scenario field; a,b,c sweeps it, and low..high tunes it (repeatable)',
+        collect,
+      )
+      .option('--tune', "tune each strategy's own parameters, and the built-in trainer's learning rate")
+      .option('--trials <n>', `trials for each system that is tuned (default: ${DEFAULT_TRIALS})`, parseTrials)
       .option('--fresh', 'train again instead of reusing finished runs')
       .option('--seed <n>', 'the first seed', parseSeed)
       .option('--seeds <n>', `seeds per system (default: until the verdict is clear, at most ${MAX_SEEDS})`, parseSeeds)
@@ -50,7 +73,7 @@ export function takesComparison(command: Command): Command {
       )
       .option(
         '--strategies <names>',
-        `strategies to compare, or one-machine; a script has only ${OWN_STRATEGY} (default: the scenario's and one-machine first, then all others)`,
+        `strategies to compare, or one-machine; a script takes ${[OWN_STRATEGY, ...Object.keys(RIVALS)].join(', ')} or a Python file (default: the scenario's and one-machine, then the built-in trainer's others)`,
         parseList,
       )
       .option('--external <names>', 'Python baselines for the built-in trainer, such as ddp,hivemind', parseList)
@@ -67,7 +90,8 @@ export function takesComparison(command: Command): Command {
 
 const EXAMPLES = `
 Examples:
-  murmur compare --target loss=2.1 --links 5mbit,50mbit --steps 300ms -- python train.py`;
+  murmur compare --target loss=2.1 --links 5mbit,50mbit --steps 300ms -- python train.py
+  murmur compare --target loss=2.1 --strategies adaptive,ddp,diloco --tune -- python train.py --steps {length}`;
 
 /** The command of the Python package. */
 export const compareScriptCommand = takesComparison(
@@ -87,7 +111,7 @@ export function compareScript(definition: ScriptScenarioDefinition, flags: Compa
   return withScriptComponents(json, (components) =>
     compareAndPrint(
       { progress: components.output.stdout, interrupt: components.signal },
-      scriptWorkload(components, definition, flags),
+      scriptWorkload(components, definition, { ...flags, rivals: flags.rival }),
       json,
     ),
   );
@@ -124,7 +148,7 @@ function resultsText(sections: readonly Section[]): string {
 }
 
 function sectionText({ comparison, findings }: Section): string {
-  const table = columns(tableOf(comparison, findings), ['system']);
+  const table = columns(tableOf(comparison, findings), ['system', TUNED_COLUMN]);
   const warnings = findings.warnings.map((warning) => `Warning: ${printable(warning)}`);
   return `\n${[comparison.title, ...table, '', findings.verdict, '', ...warnings, ...findings.notes].join('\n')}\n`;
 }
@@ -137,10 +161,10 @@ function collectList(text: string, earlier: readonly string[] = []): string[] {
   return [...earlier, ...parseList(text)];
 }
 
-function parseBaseline(text: string): string[] {
+function parseCommand(flag: string, text: string): string[] {
   try {
     return split(text);
   } catch {
-    throw configError('--baseline', 'has an unclosed quote or escape', 'write it as in a shell');
+    throw configError(flag, 'has an unclosed quote or escape', 'write it as in a shell');
   }
 }

@@ -6,8 +6,8 @@ const RESULTS = { 'Results:': ['--out', '--json'] };
 const FLAG_GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   compare: {
     'What to compare:': ['--strategies', '--peers', '--links', '--steps', '--set', '--external'],
-    'Search:': ['--seed', '--seeds', '--lengths', '--max-minutes', '--tune', '--no-tune'],
-    'Your own script:': ['--target', '--baseline', '--latency', '--timeout'],
+    'Search:': ['--seed', '--seeds', '--lengths', '--max-minutes', '--tune', '--no-tune', '--trials'],
+    'Your own script:': ['--target', '--baseline', '--rival', '--latency', '--timeout'],
     'Execution:': ['--mode', '--coding', '--backend', '--jobs', '--fresh'],
     ...RESULTS,
   },

@@ -16,7 +16,7 @@ import { type ReportedScript, reportScript, runScript } from '../run/run-script.
 import { NO_OUTPUT, type ScriptComponents } from '../script/script-run.ts';
 import type { ScriptScenario } from '../script/script-scenario.ts';
 import { setupOf, stepMsOf } from '../simulator/simulate-script.ts';
-import { ScriptInputs } from './inputs.ts';
+import { type ScriptCode, ScriptInputs } from './inputs.ts';
 
 const recordSchema = z.object({
   copies: z.array(z.object({ index: z.int(), outputFile: z.string() })),
@@ -55,7 +55,7 @@ export function cachedScript(context: ScriptContext, scenario: ScriptScenario, l
     async make(save): Promise<CachedScript> {
       components.output.stdout.write(`running ${label}\n`);
       const startMs = systemClock.nowMs();
-      const name = safeName(label.replaceAll(/[ ,]+/g, '-'));
+      const name = safeName(label.replace(/ \(.*\)/, '').replaceAll(/[ ,]+/g, '-'));
       const ran = await inputs().watch(() => runScript({ ...components, output: NO_OUTPUT }, scenario, folder, name));
       components.signal.throwIfAborted();
       const reported = await reportScript(ran, target);
@@ -78,7 +78,8 @@ export function cachedScript(context: ScriptContext, scenario: ScriptScenario, l
 /** Like `stepMsOf`. A measured time is cached too, because no run could be reused with another one. */
 export async function cachedStepMs(context: ScriptContext, scenario: ScriptScenario): Promise<number> {
   if (scenario.simulation.step.ms !== 'measured') return scenario.simulation.step.ms;
-  return findOrMake(context, z.object({ ms: z.number().gt(0) }), { command: scenario.command }, (inputs) => ({
+  const { command, strategy, parameters } = scenario;
+  return findOrMake(context, z.object({ ms: z.number().gt(0) }), { command, strategy, parameters }, (inputs) => ({
     reuse: async ({ record }) => record.ms,
     async make(save) {
       const folder = await createFreshFolder(context.folder, 'timing');
@@ -93,11 +94,11 @@ export async function cachedStepMs(context: ScriptContext, scenario: ScriptScena
 async function findOrMake<T extends object, Result>(
   { components, folder, ...init }: ScriptContext,
   schema: z.ZodType<T>,
-  settings: Pick<ScriptScenario, 'command'>,
+  settings: ScriptCode,
   runOf: (inputs: () => ScriptInputs) => Omit<WantedRun<T, Result>, 'key'>,
 ): Promise<Result> {
   let read: ScriptInputs | undefined;
-  const inputs = () => (read ??= new ScriptInputs(settings.command, folder));
+  const inputs = () => (read ??= new ScriptInputs(settings, folder));
   const settingsKey = cacheKeyOf(settings, gpusPerCopy(components));
   const key = () => (inputs().fingerprint === null ? null : cacheKeyOf(settingsKey, inputs().fingerprint));
   const result = await new RunCache(folder, schema, { ...init, interrupt: components.signal })

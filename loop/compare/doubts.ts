@@ -1,11 +1,15 @@
 /** Finds the ways in which a script's runs alone and in a swarm may not be alike. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Doubt, MeasuredSystem } from '../../runner/compare/comparison.ts';
 import { shortfallOf } from '../../runner/compare/crossing.ts';
 import { mainResultOf } from '../../runner/compare/rows.ts';
 import { MAX_STAMPED_FILES } from '../../runner/local/file-stamps.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { formatCount } from '../../src/support/format.ts';
+import type { ScriptScenario } from '../script/script-scenario.ts';
+import { OWN_STRATEGY } from '../script/strategies.ts';
+import { PARAMETERS } from './entrants.ts';
 import type { MeasuredScript } from './measure-script.ts';
 
 /** IID shards have less skew than this in the mean of a run, although they may have more at its start. */
@@ -15,7 +19,7 @@ const WEIGHT_TOLERANCE = 0.1;
 /** With these warnings, the replicas are far apart. */
 const APART = ['LINK_TOO_SLOW', 'TRAINING_UNPUBLISHED'];
 
-type Systems = readonly MeasuredSystem<MeasuredScript>[];
+type Systems = readonly (MeasuredSystem<MeasuredScript> & Pick<ScriptScenario, 'strategy'>)[];
 
 export interface Assumptions {
   readonly target: LoggedTarget;
@@ -25,14 +29,14 @@ export interface Assumptions {
   readonly guess: string | null;
 }
 
-/** The first system is one machine. */
 export function doubtsOf(systems: Systems, assumptions: Assumptions): Doubt[] {
-  const [alone, ...swarms] = systems;
+  const alone = systems.find(({ isBaseline }) => isBaseline)?.seeds[0]?.[0];
+  const swarms = systems.filter(({ isBaseline, strategy }) => !isBaseline && strategy === OWN_STRATEGY);
   return [
     ...directionDoubts(systems, assumptions),
     ...resumeDoubts(systems, assumptions),
     ...swarms.flatMap((swarm) =>
-      dataDoubts(swarm, alone!.seeds[0]![0]!, assumptions).map((doubt) => ({ ...doubt, system: swarm.name })),
+      dataDoubts(swarm, alone, assumptions).map((doubt) => ({ ...doubt, system: swarm.name })),
     ),
   ];
 }
@@ -65,14 +69,13 @@ export function warningsOf(systems: Systems, { target, guess }: Assumptions): st
       ];
     }),
   );
-  const alone = systems[0]!.seeds.map((runs) => JSON.stringify(runs[0]!.replicas[0]!.byTime));
-  const ignoresSeeds = alone.length > 1 && new Set(alone).size === 1;
-  const seeding =
-    'All seeds give one machine the same scores, so their spread means nothing; seed the script with MURMUR_SEED.';
+  const curves = systems[0]!.seeds.map((runs) => JSON.stringify(runs[0]!.replicas[0]!.byTime));
+  const ignoresSeeds = curves.length > 1 && new Set(curves).size === 1;
+  const seeding = `All seeds give ${systems[0]!.name} the same scores, so their spread means nothing; seed the script with MURMUR_SEED.`;
   return [guess !== null && `${guess}.`, ignoresSeeds && seeding, ...warnings].filter((warning) => warning !== false);
 }
 
-/** A guess holds if training moves one machine's score that way. */
+/** A guess holds if training moves the first system's score that way. */
 function directionDoubts(systems: Systems, { target, guess }: Assumptions): Doubt[] {
   const { byTime } = systems[0]!.seeds[0]!.at(-1)!.replicas[0]!;
   const gain = byTime.length > 1 ? shortfallOf(byTime[0]!.y, target) - shortfallOf(byTime.at(-1)!.y, target) : 0;
@@ -102,12 +105,19 @@ function resumeDoubts(systems: Systems, { hasBaseline, target }: Assumptions): D
     if (step !== undefined) return doubt(`with ${name}, the script resumed a checkpoint at step ${step}`);
   }
   // A script may also load weights without passing their step.
-  const runs = systems.flatMap(({ seeds }, index) =>
-    seeds.flat().map((run) => ({ ...run, isOwnCommand: hasBaseline && index === 0 })),
-  );
+  const runs = systems
+    .filter(({ strategy }) => strategy === OWN_STRATEGY)
+    .flatMap(({ seeds, isBaseline, parameters }) =>
+      seeds.flat().map((run) => ({
+        ...run,
+        isOwnCommand: hasBaseline && isBaseline,
+        // A parameter may change the model.
+        values: Object.entries({ ...parameters, ...run.tuned }).filter(([path]) => path.startsWith(PARAMETERS)),
+      })),
+    );
   const mayHaveLoaded = runs.some((run) =>
     runs.some((other) => {
-      if (!other.hasOutputs || other.seed !== run.seed) return false;
+      if (!other.hasOutputs || other.seed !== run.seed || !isDeepStrictEqual(run.values, other.values)) return false;
       if (other.joins[0]?.initialWeights === run.joins[0]?.initialWeights) return false;
       // Only runs of one Python command are known to get equal weights from a seed.
       const areSeeded = run.summary.backend !== 'typescript' && run.isOwnCommand === other.isOwnCommand;
@@ -128,7 +138,7 @@ function startsTrained(run: MeasuredScript, other: MeasuredScript, target: Logge
 
 function dataDoubts(
   { name, seeds }: Systems[number],
-  alone: MeasuredScript,
+  alone: MeasuredScript | undefined,
   { target, hasBaseline }: Assumptions,
 ): Doubt[] {
   const runs = seeds.map((each) => mainResultOf(each, target).run);
@@ -137,7 +147,7 @@ function dataDoubts(
   const coversMore = ({ pooledWeight, sitesDiffer }: MeasuredScript) =>
     sitesDiffer &&
     pooledWeight !== null &&
-    Math.abs(pooledWeight - (alone.pooledWeight ?? 0)) > WEIGHT_TOLERANCE * pooledWeight;
+    Math.abs(pooledWeight - (alone?.pooledWeight ?? 0)) > WEIGHT_TOLERANCE * pooledWeight;
   const pooling = { code: 'SCORES_NOT_POOLED', advice: `return ${target.metric} from swarm.evaluate`, flags: {} };
   const doubts: Doubt[] = [];
   if (isOwnScore && (isSkewed || runs.some(({ sitesDiffer }) => sitesDiffer)))
@@ -148,7 +158,7 @@ function dataDoubts(
       reason: `with ${name}, the link keeps the replicas apart, so their scores are not those of a shared model`,
       onlyFlatters: true,
     });
-  if (!hasBaseline && (isSkewed || runs.some(coversMore))) {
+  if (alone !== undefined && !hasBaseline && (isSkewed || runs.some(coversMore))) {
     const reason =
       "the sites have different data, and one machine may have trained and been scored on only the first site's";
     doubts.push({

@@ -4,6 +4,8 @@ import { homedir } from 'node:os';
 import { basename, delimiter, dirname, isAbsolute, resolve } from 'node:path';
 import { fileStamps, namesIn, statsOf } from '../../runner/local/file-stamps.ts';
 import { localModules, MAX_SOURCE_BYTES } from '../../runner/local/local-modules.ts';
+import type { ScriptScenario } from '../script/script-scenario.ts';
+import { isStrategyFile } from '../script/strategies.ts';
 import { OUTPUTS_FOLDER, readOutputs, recordOutputs } from './script-outputs.ts';
 
 const SKIPPED_FOLDER = /^(\.git|node_modules|__pycache__|\.\w+_cache)$/;
@@ -16,6 +18,9 @@ const VARIABLES = /^(MURMUR_|OMP_|CUDA_(?!VISIBLE_DEVICES$)|PYTHON|KERAS_|XLA_)/
 /** A path that leads out of the working folder, but not to a folder of the system as a whole. */
 const OUTSIDE_PATH = /^((\.\.|~|[A-Z]:)[/\\]\w|\/(?!(proc|sys|dev)\b|(tmp|usr|bin|lib|etc|var|run|home)\/?$)\w)/;
 const PYTHON_TIMEOUT_MS = 30_000;
+
+/** The fields of a scenario that may name files. */
+export type ScriptCode = Pick<ScriptScenario, 'command' | 'strategy' | 'parameters'>;
 
 /** Tracks what a script's results may depend on. See docs/concepts/time-to-target.md. */
 export class ScriptInputs {
@@ -33,10 +38,12 @@ export class ScriptInputs {
   readonly #inputs: Map<string, string>;
 
   /** @param folder That of the comparison. */
-  constructor(command: readonly string[], folder: string) {
+  constructor({ command, strategy, parameters }: ScriptCode, folder: string) {
     this.#folder = resolve(folder);
-    this.#sources = localModules(command, process.cwd());
-    const args = command.slice(1).map((word) => word.replace(/^[\w.-]+=/, ''));
+    const programs = isStrategyFile(strategy) ? [command, ['python', strategy]] : [command];
+    this.#sources = programs.flatMap((program) => localModules(program, process.cwd()));
+    const texts = Object.values(parameters).filter((value) => typeof value === 'string');
+    const args = [...command.slice(1).map((word) => word.replace(/^[\w.-]+=/, '')), ...texts];
     const text = [...this.#sources, ...args.filter((word) => CONFIG_FILE.test(word))].map(smallText).join('\n');
     const words = new Set(text.match(/\w+/g));
     const variables = Object.entries(process.env).filter(

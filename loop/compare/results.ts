@@ -16,18 +16,19 @@ export interface ScriptResults {
     | (Pick<ScriptSimulation, 'coding' | 'faults'> &
         Pick<ScriptSimulation['links'], 'latencyMs'> & { readonly stepMs: number })
     | null;
-  /** The first is one machine. */
+  /** One machine comes first, if it is compared. */
   readonly systems: readonly ScriptSystemResult[];
 }
 
 /** The results of the kind of replica that shard 0 has. */
 export interface ScriptSystemResult {
   readonly name: string;
+  readonly strategy: string;
   readonly peers: number;
   readonly linkMbits: number | null;
   /** The median, or null unless most runs have reached the target. */
   readonly timeToTargetSeconds: number | null;
-  /** The ratio of those medians. */
+  /** The ratio of those medians. Null without one machine. */
   readonly speedUp: SpeedUp | null;
   /** One for each seed. */
   readonly runs: readonly {
@@ -42,13 +43,11 @@ export interface ScriptSystemResult {
   }[];
 }
 
-type Described = Pick<ScriptSystemResult, 'name' | 'peers' | 'linkMbits'>;
-
 export function systemResults(
-  systems: readonly (MeasuredSystem<MeasuredScript> & Described)[],
+  systems: readonly (MeasuredSystem<MeasuredScript> & Pick<ScriptSystemResult, 'strategy'>)[],
   target: LoggedTarget,
 ): ScriptSystemResult[] {
-  const results = systems.map(({ name, peers, linkMbits, seeds }) => {
+  const results = systems.map(({ name, strategy, point: { peers, linkMbits }, seeds }) => {
     const runs = seeds.map((each) => {
       const { run, seconds, bytes, finalScore } = mainResultOf(each, target);
       const { seed, summary, hasSlowStart, reportFile } = run;
@@ -64,14 +63,15 @@ export function systemResults(
       };
     });
     const { median } = spread(runs.map((run) => run.timeToTargetSeconds ?? Number.POSITIVE_INFINITY))!;
-    return { name, peers, linkMbits, runs, timeToTargetSeconds: Number.isFinite(median) ? median : null };
+    return { name, strategy, peers, linkMbits, runs, timeToTargetSeconds: Number.isFinite(median) ? median : null };
   });
   const { timeToTargetSeconds: alone, runs } = results[0]!;
   const bound = alone ?? spread(runs.map((run) => run.timeToTargetSeconds ?? run.trainingSeconds))!.median;
   return results.map((each) => ({
     ...each,
-    speedUp: each.timeToTargetSeconds
-      ? { factor: bound / each.timeToTargetSeconds, isLowerBound: alone === null }
-      : null,
+    speedUp:
+      systems[0]!.isBaseline && each.timeToTargetSeconds
+        ? { factor: bound / each.timeToTargetSeconds, isLowerBound: alone === null }
+        : null,
   }));
 }

@@ -1,20 +1,26 @@
 import { join } from 'node:path';
 import pLimit from 'p-limit';
+import { commonTexts, parseAssignments } from '../../runner/compare/assignments.ts';
 import type { ComparedWorkload, GridOptions, TrialPlan } from '../../runner/compare/comparison.ts';
 import { ascending, orDefault } from '../../runner/compare/grid.ts';
 import { hasPlaceholder, LENGTH_PLACEHOLDER } from '../../runner/compare/lengths.ts';
 import { parseLinks } from '../../runner/compare/links.ts';
 import { DEFAULT_MINUTES } from '../../runner/compare/more-seeds.ts';
 import { parseSteps } from '../../runner/compare/step-times.ts';
+import { DEFAULT_TRIALS } from '../../runner/compare/tuning/tune.ts';
 import { safeName } from '../../runner/local/run-folder.ts';
 import { faultsOf } from '../../runner/simulator/faults.ts';
 import { configError } from '../../src/support/errors.ts';
-import { formatList } from '../../src/support/format.ts';
 import { directionWarning, parseLoggedTarget } from '../results/logged-target.ts';
 import type { ScriptComponents } from '../script/script-run.ts';
-import { resolveScriptScenario, runNameOf, type ScriptScenarioDefinition } from '../script/script-scenario.ts';
-import { OWN_STRATEGY } from '../script/strategies.ts';
+import {
+  applyScriptOverrides,
+  resolveScriptScenario,
+  runNameOf,
+  type ScriptScenarioDefinition,
+} from '../script/script-scenario.ts';
 import { given, type SimulationFlags, withSimulationFlags } from '../simulator/simulation-options.ts';
+import { type Entrant, entrantsOf, hasRivals, SCRIPT_FIELDS, timedScenario } from './entrants.ts';
 import type { MeasuredScript } from './measure-script.ts';
 import type { ScriptResults } from './results.ts';
 
@@ -28,23 +34,31 @@ export interface ScriptCompareOptions extends GridOptions, SimulationFlags {
   readonly peers?: readonly number[] | undefined;
   /** The command of one machine. */
   readonly baseline?: readonly string[] | undefined;
+  /** Commands that have their own `torch.distributed` code. */
+  readonly rivals?: readonly (readonly string[])[] | undefined;
 }
 
-/** Compares a script alone and in swarms, with one setting per step time. Throws CONFIG_INVALID. */
+/**
+ * Compares a script alone, in swarms and with rivals. There is one setting per step time, and with rivals also per number of peers
+ * and link. Throws CONFIG_INVALID.
+ */
 export function scriptWorkload(
   components: ScriptComponents,
-  definition: ScriptScenarioDefinition,
+  written: ScriptScenarioDefinition,
   options: ScriptCompareOptions,
 ): ComparedWorkload<MeasuredScript, ScriptResults> {
   const {
     seed,
     seeds = null,
     maxMinutes = DEFAULT_MINUTES,
+    trials = DEFAULT_TRIALS,
     out = 'runs',
     fresh = false,
     baseline,
     target: text,
   } = options;
+  const assignments = parseAssignments(SCRIPT_FIELDS, options.set);
+  const definition = applyScriptOverrides(written, commonTexts(assignments));
   const mode = modeOf(definition, options);
   const overrides = given({ seed, target: text === undefined ? undefined : parseLoggedTarget(text) });
   const scenario = resolveScriptScenario(withSimulationFlags({ ...definition, ...overrides, mode }, options));
@@ -57,13 +71,13 @@ export function scriptWorkload(
     );
   const peers = ascending(options.peers ?? [scenario.peers]).filter((count) => count > 1);
   if (peers.length === 0)
-    throw configError('--peers', 'one machine is always included', 'name a swarm of at least 2 peers');
+    throw configError('--peers', 'one machine is a system of its own', 'name a swarm of at least 2 peers');
   // A fault may name a peer that the smallest swarm lacks.
   for (const count of peers) faultsOf(scenario.simulation.faults, count);
   const listed = ascending(options.lengths);
-  const commands = { 'the command': scenario.command, ...(baseline && { "the baseline's command": baseline }) };
-  const hasLengths = listed.length > 0 || Object.values(commands).some(hasPlaceholder);
-  if (hasLengths) requirePlaceholders(commands);
+  const entrants = entrantsOf(scenario, assignments, options);
+  const hasLengths = listed.length > 0 || entrants.some(({ command }) => hasPlaceholder(command));
+  if (hasLengths) requirePlaceholders(entrants, scenario.command);
   const isSearched = hasLengths && listed.length === 0;
   const lengths: TrialPlan['lengths'] = isSearched ? 'searched' : listed;
   const plan: TrialPlan = { seeds, lengths, maxMinutes, refines: isSearched, skipsHopeless: seeds === null };
@@ -72,10 +86,16 @@ export function scriptWorkload(
   const guess = text === undefined ? null : directionWarning(text);
   if (guess !== null) components.notify(`warning: ${guess}`);
   const folder = join(out, `compare-${safeName(runNameOf(scenario))}`);
+  const swarms = hasRivals(entrants)
+    ? peers.flatMap((count) => orDefault(links).map((link) => ({ peers: [count], links: link ? [link] : [] })))
+    : [{ peers, links }];
+  const alone = entrants.filter(({ isBaseline }) => isBaseline);
   return {
     folder,
     plan,
-    systems: steps.length * (1 + peers.length * orDefault(links).length),
+    systems:
+      steps.length *
+      (swarms.length * alone.length + peers.length * orDefault(links).length * (entrants.length - alone.length)),
     // All runs of a turn are requested at once, so that this process can pass over those that another one is making.
     ...(mode === 'simulated' && { jobs: 1 }),
     async *settings(progress, failed) {
@@ -89,14 +109,16 @@ export function scriptWorkload(
       // Imported lazily, because the simulator loads the whole engine.
       const { cachedStepMs } = await import('./cached-run.ts');
       const { scriptSetting, withLength } = await import('./setting.ts');
-      const stepMsOf = (command: readonly string[]) =>
-        cachedStepMs(context, withLength({ ...scenario, command: [...command] }, listed.at(-1) ?? TIMED_LENGTH));
-      const init = { scenario, target, guess, baseline, peers, links, lengths };
+      const stepMsOf = (entrant: Entrant) =>
+        cachedStepMs(context, withLength(timedScenario(entrant, scenario), listed.at(-1) ?? TIMED_LENGTH));
+      const init = { scenario, target, guess, baseline, entrants, lengths, trials, isSweep: swarms.length > 1 };
+      const timed = entrants.find(({ command }) => command === scenario.command) ?? entrants[0]!;
       for (const step of steps) {
-        const stepMs = mode === 'real' ? null : (step?.ms ?? (await stepMsOf(scenario.command)));
+        const stepMs = mode === 'real' ? null : (step?.ms ?? (await stepMsOf(timed)));
         const isTimed = mode !== 'real' && step === null && scenario.simulation.step.ms === 'measured';
-        const baselineStepMs = isTimed && baseline ? await stepMsOf(baseline) : null;
-        yield scriptSetting(context, progress, { ...init, stepMs, baselineStepMs });
+        const baselineStepMs = isTimed && baseline ? await stepMsOf(alone[0]!) : null;
+        for (const swarm of swarms)
+          yield scriptSetting(context, progress, { ...init, ...swarm, stepMs, baselineStepMs });
       }
     },
   };
@@ -104,12 +126,6 @@ export function scriptWorkload(
 
 function modeOf(definition: ScriptScenarioDefinition, options: ScriptCompareOptions): 'real' | 'simulated' {
   const { mode = 'simulated', links = [], steps = [] } = options;
-  for (const flag of ['strategies', 'external'] as const) {
-    const refused = (options[flag] ?? []).filter((name) => name !== OWN_STRATEGY);
-    const hint = `a script always uses ${OWN_STRATEGY}, so compare the others on a scenario of the built-in trainer`;
-    if (refused.length > 0)
-      throw configError(`--${flag}`, `${formatList(refused)} cannot serve a script's own training loop`, hint);
-  }
   if (mode === 'hosts')
     throw configError('--mode', 'a script cannot run in network namespaces', 'use simulated or real');
   if (mode === 'real' && (links.length + steps.length > 0 || withSimulationFlags(definition, options) !== definition))
@@ -117,9 +133,11 @@ function modeOf(definition: ScriptScenarioDefinition, options: ScriptCompareOpti
   return mode;
 }
 
-function requirePlaceholders(commands: Readonly<Record<string, readonly string[]>>): void {
-  const [name] = Object.entries(commands).find(([, command]) => !hasPlaceholder(command)) ?? [];
-  if (name === undefined) return;
+function requirePlaceholders(entrants: readonly Entrant[], main: readonly string[]): void {
+  const lacking = entrants.filter(({ command }) => !hasPlaceholder(command));
+  if (lacking.length === 0) return;
+  const own = lacking[0]!.isBaseline ? "the baseline's command" : `the command of ${lacking[0]!.name}`;
+  const name = lacking.some(({ command }) => command === main) ? 'the command' : own;
   const hint = `put it where the length goes, as in python train.py --epochs ${LENGTH_PLACEHOLDER}`;
   throw configError('--lengths', `${name} has no ${LENGTH_PLACEHOLDER}`, hint);
 }

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { saveFiles } from '../../src/system/save-files.ts';
 import type { ProgressOutput } from '../local/progress-output.ts';
 import type { ComparedWorkload, Comparison, Run } from './comparison.ts';
-import { curvesCsv, runsCsv } from './csv.ts';
+import { curvesCsv, runsCsv, trialsCsv } from './csv.ts';
 import { type Findings, findingsOf } from './findings.ts';
 import { planText, runGrid } from './grid.ts';
 import { Progress } from './progress.ts';
@@ -29,7 +29,7 @@ export interface ComparisonComponents {
 }
 
 /**
- * Runs a comparison, and writes `compare.json`, `compare.html`, `runs.csv` and `curves.csv`. Returns null if it is interrupted.
+ * Runs a comparison, and writes `compare.json`, `compare.html` and the CSV files. Returns null if it is interrupted.
  *
  * @param args The arguments with which `murmur` runs it.
  */
@@ -63,6 +63,7 @@ async function writeResults<Json extends object>(
     'compare.html': comparisonPage(sections),
     'runs.csv': runsCsv(comparisons),
     'curves.csv': curvesCsv(comparisons),
+    'trials.csv': trialsCsv(comparisons),
   };
   // The name depends on the results, so that processes that share a comparison keep one copy.
   const keptFolder = join(folder, 'results', cacheKeyOf(json).slice(0, KEY_CHARACTERS));

@@ -1,7 +1,11 @@
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { RunWarning } from '../events/run-warnings.ts';
 import type { Point } from '../results/report/curves.ts';
+import type { ParameterRanges, ParameterValues } from './parameters.ts';
 import type { Progress } from './progress.ts';
+
+/** The name of the single machine in `--strategies` and `--set`. */
+export const ONE_MACHINE = 'one-machine';
 
 /** When a target was reached, in seconds. Scores are sparse and noisy, so the true time is only known to be in a range. */
 export interface Crossing {
@@ -64,6 +68,44 @@ export interface Trial {
   readonly seed: number;
   /** Null to run the workload as it is. */
   readonly length: number | null;
+  /** The values of the parameters that are tuned. */
+  readonly tuned?: ParameterValues;
+}
+
+/** What a tuner may vary, and how often. */
+export interface SearchSpace {
+  readonly ranges: ParameterRanges;
+  readonly trials: number;
+}
+
+/** One set of values that a tuner has tried. */
+export interface TuningTrial {
+  readonly parameters: ParameterValues;
+  readonly runs: number;
+  /** The estimated time to target. Null if the trial lost before any run had met the target. */
+  readonly seconds: number | null;
+  /** These three are of the shortest run that has met the target, or else of the longest. */
+  readonly length: number | null;
+  readonly finalScore: number | null;
+  readonly folder: string | null;
+  /** The error with which a run has failed. */
+  readonly failure: string | null;
+}
+
+export interface Tuning {
+  readonly ranges: ParameterRanges;
+  readonly seed: number;
+  readonly trials: readonly TuningTrial[];
+  readonly best: ParameterValues;
+  /** The estimated length with which the best trial meets the target, or null if it has none. */
+  readonly length: number | null;
+  /** The paths of the parameters whose changes have made no difference. */
+  readonly withoutEffect: readonly string[];
+}
+
+export interface NamedTuning extends Tuning {
+  /** That of the runner. */
+  readonly name: string;
 }
 
 /** The lengths that a search may try, in the unit of `--lengths`. */
@@ -78,6 +120,8 @@ export interface LengthRange {
 export interface Runner<R extends Run = Run> {
   readonly name: string;
   readonly range: LengthRange;
+  /** It is tuned before its first seed, if there are any ranges. */
+  readonly space?: SearchSpace;
   /** Trains, unless the run is cached. Returns null if interrupted. */
   run(trial: Trial, label: string): Promise<R | null>;
 }
@@ -99,6 +143,10 @@ export interface System<R extends Run = Run> {
   /** Whether it is the one machine that the others have to beat. */
   readonly isBaseline: boolean;
   readonly point: SweepPoint;
+  /** The values that `--set` has given it. */
+  readonly parameters?: ParameterValues;
+  /** Those of them that come from a list. */
+  readonly swept?: ParameterValues;
   /** Whether it runs only after the others have their verdict. */
   readonly isDeferred?: boolean;
   /** A swarm trains all kinds of replica at once, but one machine needs a runner for each. */
@@ -110,6 +158,8 @@ export interface MeasuredSystem<R extends Run = Run> extends Omit<System, 'runne
   readonly seeds: readonly (readonly (R & Trial)[])[];
   /** The runs of the workload as written, from which the searches have started. */
   readonly firstRuns: readonly R[];
+  /** One for each runner that is tuned. */
+  readonly tunings: readonly NamedTuning[];
 }
 
 /** Something other than speed that can explain a result. */
@@ -211,6 +261,9 @@ export interface GridOptions {
   readonly steps?: readonly string[] | undefined;
   readonly strategies?: readonly string[] | undefined;
   readonly external?: readonly string[] | undefined;
+  readonly set?: readonly string[] | undefined;
+  readonly tune?: boolean | undefined;
+  readonly trials?: number | undefined;
   readonly mode?: 'simulated' | 'real' | 'hosts' | undefined;
   readonly fresh?: boolean | undefined;
   readonly out?: string | undefined;

@@ -2,14 +2,17 @@
 import Papa from 'papaparse';
 import type { Comparison, ReplicaResult, Run, Trial } from './comparison.ts';
 import { shortfallOf } from './crossing.ts';
+import type { ParameterValues } from './parameters.ts';
 import { rowsOf } from './rows.ts';
 
-const RUN_COLUMNS = ['scenario', 'system', 'peers', 'linkMbits', 'stepMs', 'seed', 'length', 'replica'];
+const SYSTEM_COLUMNS = ['scenario', 'system', 'peers', 'linkMbits', 'stepMs'];
+const RUN_COLUMNS = [...SYSTEM_COLUMNS, 'seed', 'length', 'replica'];
 
 interface Entry {
   readonly comparison: Comparison;
   /** The values of `RUN_COLUMNS`. */
   readonly identity: readonly unknown[];
+  readonly parameters: ParameterValues;
   readonly run: Run & Trial;
   readonly result: ReplicaResult;
   /** Whether the table of results has its time from this run. */
@@ -29,7 +32,9 @@ export function runsCsv(comparisons: readonly Comparison[]): string {
     'fileBytes',
     'folder',
   ];
-  const data = entriesOf(comparisons).map(({ comparison, identity, run, result, isCounted }) => {
+  const entries = entriesOf(comparisons);
+  const paths = pathsIn(entries);
+  const data = entries.map(({ comparison, identity, parameters, run, result, isCounted }) => {
     const isCrossing = run.length === null && result.seconds !== null;
     const { seconds, bytes, samples } = isCrossing ? result : run.total;
     const reached = isCrossing || shortfallOf(result.finalScore, comparison.target) <= 0;
@@ -44,9 +49,41 @@ export function runsCsv(comparisons: readonly Comparison[]): string {
       samples,
       result.fileBytes,
       run.folder,
+      ...paths.map((path) => parameters[path]),
     ];
   });
-  return csvOf([...RUN_COLUMNS, ...fields], data);
+  return csvOf([...RUN_COLUMNS, ...fields, ...paths], data);
+}
+
+/** One row per trial of each tuning. */
+export function trialsCsv(comparisons: readonly Comparison[]): string {
+  const entries = comparisons.flatMap((comparison) =>
+    comparison.systems.flatMap(({ point: { peers, linkMbits, stepMs }, tunings, parameters }) =>
+      tunings.flatMap(({ name, seed, trials, best }) =>
+        trials.map((trial, index) => ({
+          cells: [comparison.name, name, peers, linkMbits, stepMs, seed, index + 1, trial.parameters === best],
+          trial,
+          parameters: { ...parameters, ...trial.parameters },
+        })),
+      ),
+    ),
+  );
+  const paths = pathsIn(entries);
+  const fields = ['runs', 'seconds', 'length', 'finalScore', 'folder', 'failure'] as const;
+  const data = entries.map(({ cells, trial, parameters }) => [
+    ...cells,
+    ...fields.map((field) => trial[field]),
+    ...paths.map((path) => parameters[path]),
+  ]);
+  // Several settings may share the tuning of one machine.
+  const distinct = new Map(data.map((row) => [JSON.stringify(row), row]));
+  return csvOf([...SYSTEM_COLUMNS, 'seed', 'trial', 'chosen', ...fields, ...paths], [...distinct.values()]);
+}
+
+/** Returns the parameters that need a column of their own. */
+function pathsIn(entries: readonly Pick<Entry, 'parameters'>[]): string[] {
+  const paths = new Set(entries.flatMap(({ parameters }) => Object.keys(parameters)));
+  return [...paths.difference(new Set(RUN_COLUMNS))];
 }
 
 /** One row per score that a run has measured. */
@@ -62,7 +99,11 @@ function entriesOf(comparisons: readonly Comparison[]): Entry[] {
   const entries = comparisons.flatMap((comparison) =>
     rowsOf(comparison).flatMap(({ system, replica, results }) => {
       const { peers, linkMbits, stepMs } = system.point;
-      const asWritten = system.firstRuns.map((run) => ({ ...run, seed: comparison.firstSeed, length: null }));
+      const asWritten = system.firstRuns.map((run): Run & Trial => ({
+        ...run,
+        seed: comparison.firstSeed,
+        length: null,
+      }));
       return [...asWritten, ...system.seeds.flat()].flatMap((run): Entry | [] => {
         const result = run.replicas.find((each) => each.replica === replica);
         if (result === undefined) return [];
@@ -77,7 +118,7 @@ function entriesOf(comparisons: readonly Comparison[]): Entry[] {
           replica ?? 'dense',
         ];
         const isCounted = results.some((each) => each.run === run && each.seconds !== null);
-        return { comparison, identity, run, result, isCounted };
+        return { comparison, identity, parameters: { ...system.parameters, ...run.tuned }, run, result, isCounted };
       });
     }),
   );

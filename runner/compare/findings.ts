@@ -7,12 +7,15 @@ import { commandWith } from './command-line.ts';
 import type { Comparison } from './comparison.ts';
 import { contrast, type SpeedUp, type SpeedUpRange, speedUpOf, speedUpRangeOf } from './contrast.ts';
 import { countsCompleteRuns } from './lengths.ts';
+import { type ParameterValues, parametersText } from './parameters.ts';
 import { baselineOf, costOf, type Row, rowsOf } from './rows.ts';
 import { scheduleWarning } from './schedules.ts';
 import { superlinearNotes } from './superlinear.ts';
 import { type Estimate, MIN_RUNS_TO_TRIM, trimmedMean } from './trimmed-mean.ts';
+import { tuningNotes, tuningWarnings, widenedRanges } from './tuning/remarks.ts';
 import { outcomeOf, speedUpRangeText, type Verdict, verdictOf } from './verdict.ts';
 
+export const TUNED_COLUMN = 'tuned parameters';
 const SAME_SEEDS_NOTE = 'Each speed-up uses only those seeds that both the row and one machine have run.';
 
 /** The results of one kind of replica of one system. A cost is null if too many seeds have missed the target. */
@@ -21,6 +24,15 @@ export interface RowResult {
   readonly system: string;
   /** How the replica is compressed, or null if it is dense. */
   readonly replica: string | null;
+  /** The values that `--set` has given, and those that were tuned, by the path of their field. */
+  readonly parameters: ParameterValues;
+  /** Null if no range was searched. */
+  readonly tuning: {
+    readonly trials: number;
+    readonly chosen: ParameterValues;
+    /** The new ends of each range that the search has gone beyond. */
+    readonly widened: Readonly<Record<string, readonly [low: number, high: number]>>;
+  } | null;
   readonly seeds: number;
   /** The number of seeds that have reached the target. */
   readonly reached: number;
@@ -80,12 +92,23 @@ export function findingsOf(comparison: Comparison, args: readonly string[]): Fin
   const schedule = verdict.outcome === 'pays' ? scheduleWarning(rows[0]!, rows) : null;
   const isVoid = comparison.doubts.some(({ voidsSpeedUp }) => voidsSpeedUp);
   const count = Math.max(...rows.map(({ results }) => results.length));
+  const tunings = comparison.systems.flatMap((system) => system.tunings);
   return {
     ...verdict,
     rows: rows.map((row) => resultOf(comparison, row, isVoid ? undefined : baselineOf(row, rows))),
     lengthUnit: comparison.lengthUnit,
-    warnings: [...new Set(comparison.warnings), ...(schedule === null ? [] : [schedule]), ...runWarnings(rows)],
-    notes: [...(isVoid ? [] : superlinearNotes(comparison, rows)), ...notes, ...comparison.notes],
+    warnings: [
+      ...new Set(comparison.warnings),
+      ...(schedule === null ? [] : [schedule]),
+      ...tunings.flatMap(tuningWarnings),
+      ...runWarnings(rows),
+    ],
+    notes: [
+      ...(isVoid ? [] : superlinearNotes(comparison, rows)),
+      ...notes,
+      ...tuningNotes(tunings),
+      ...comparison.notes,
+    ],
     provenance: {
       command: commandWith(args, {}),
       version: BUILD,
@@ -110,10 +133,14 @@ function resultOf(comparison: Comparison, row: Row, baseline: Row | undefined): 
   const { name, system, replica, results, seconds } = row;
   const rival = baseline === row ? undefined : baseline;
   const reached = results.filter((result) => result.seconds !== null);
+  const { tuned } = results[0]!.run;
+  const tuning = system.tunings.find(({ best }) => best === tuned);
   return {
     name,
     system: system.name,
     replica,
+    parameters: { ...system.parameters, ...tuned },
+    tuning: tuning ? { trials: tuning.trials.length, chosen: tuning.best, widened: widenedRanges(tuning) } : null,
     seeds: results.length,
     reached: reached.length,
     seconds,
@@ -136,10 +163,12 @@ export function speedUpText({ speedUp, speedUpRange, outcome }: RowResult, findi
 }
 
 /** Returns the table with its header. Empty columns are dropped. */
-export function tableOf({ target, unit, lengthUnit }: Comparison, findings: Findings): string[][] {
+export function tableOf({ target, unit, lengthUnit, systems }: Comparison, findings: Findings): string[][] {
   const { rows } = findings;
   const isCompressed = rows.some(({ replica }) => replica !== null);
   const hasRates = new Set(rows.map(({ learningRate }) => learningRate)).size > 1;
+  const times = rows.flatMap(({ seconds }) => seconds?.mean || []);
+  const isRanked = times.length > 1 && !isCompressed && !systems.some(({ isBaseline }) => isBaseline);
   const columns: [title: string, cellOf: (row: RowResult) => string | null][] = [
     ['system', ({ name }) => name],
     ['time to target', ({ seconds }) => (seconds ? formatSeconds(seconds.mean) : 'not reached')],
@@ -149,6 +178,7 @@ export function tableOf({ target, unit, lengthUnit }: Comparison, findings: Find
         seconds?.low == null ? null : `${formatSeconds(seconds.low)} to ${formatSeconds(seconds.high)}`,
     ],
     ['speed-up', (row) => speedUpText(row, findings)],
+    ['relative time', ({ seconds }) => (isRanked && seconds ? (seconds.mean / Math.min(...times)).toFixed(2) : null)],
     [
       lengthUnit ? `length (${lengthUnit})` : 'length',
       ({ lengths }) => (lengths.length > 0 ? rangeText(lengths) : null),
@@ -159,6 +189,8 @@ export function tableOf({ target, unit, lengthUnit }: Comparison, findings: Find
     ['model file', ({ fileBytes }) => (isCompressed && fileBytes ? formatBytes(fileBytes) : null)],
     ['sent', ({ bytes }) => (bytes === null ? null : formatBytes(bytes))],
     [unit, ({ samples }) => (samples === null ? null : formatCount(samples))],
+    ['trials', ({ tuning }) => tuning && `${tuning.trials}`],
+    [TUNED_COLUMN, ({ tuning }) => tuning && parametersText(tuning.chosen)],
   ];
   const shown = columns.filter(([, cellOf]) => rows.some((row) => cellOf(row) !== null));
   return [shown.map(([title]) => title), ...rows.map((row) => shown.map(([, cellOf]) => cellOf(row) ?? '–'))];

@@ -42,10 +42,7 @@ export function nextLength(
   maxStrideUp = MAX_STRIDE_UP,
 ): number | null {
   const first = placeOf(candidates, start.length);
-  const placesOf = (meets: boolean) =>
-    attempts.filter(({ meetsTarget }) => meetsTarget === meets).map(({ length }) => placeOf(candidates, length));
-  const met = Math.min(...placesOf(true));
-  const missed = Math.max(...placesOf(false).filter((place) => place < met));
+  const { met, missed } = bracketOf(candidates, attempts);
   if (missed < first && first < met) return candidates[first]!;
   if (!Number.isFinite(met))
     return candidates[missed + Math.min(maxStrideUp, Math.max(start.stride, missed - first))] ?? null;
@@ -53,7 +50,22 @@ export function nextLength(
     return met === 0 ? null : candidates[Math.max(0, met - Math.max(start.stride, first - met))]!;
   if (met - missed > 1) return candidates[(met + missed) >> 1]!;
   const confirmation = met - CONFIRMING_MISSES;
-  return confirmation < 0 || placesOf(false).includes(confirmation) ? null : candidates[confirmation]!;
+  const isConfirmed = attempts.some(({ length }) => placeOf(candidates, length) === confirmation);
+  return confirmation < 0 || isConfirmed ? null : candidates[confirmation]!;
+}
+
+/** Whether the shortest sufficient length is known well enough to interpolate it. */
+export function isBracketed(candidates: readonly number[], attempts: readonly Attempt[]): boolean {
+  const { met, missed } = bracketOf(candidates, attempts);
+  return met - missed <= MAX_STRIDE_UP / 2;
+}
+
+/** Returns the places of the shortest run that has met the target, and of the longest one before it. Either may be infinite. */
+function bracketOf(candidates: readonly number[], attempts: readonly Attempt[]): { met: number; missed: number } {
+  const placesOf = (meets: boolean) =>
+    attempts.filter(({ meetsTarget }) => meetsTarget === meets).map(({ length }) => placeOf(candidates, length));
+  const met = Math.min(...placesOf(true));
+  return { met, missed: Math.max(...placesOf(false).filter((place) => place < met)) };
 }
 
 /** Returns the index of the first candidate that is at least as long, or else of the last one. */

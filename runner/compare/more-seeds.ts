@@ -2,7 +2,7 @@
 import type { Comparison } from './comparison.ts';
 import { contrast, measuredRatios } from './contrast.ts';
 import { MAX_SEEDS } from './remedies.ts';
-import { byTime, type Row, rowsOf } from './rows.ts';
+import { baselineOf, byTime, type Row, rowsOf } from './rows.ts';
 import { standardError } from './trimmed-mean.ts';
 
 export const DEFAULT_MINUTES = 30;
@@ -32,7 +32,7 @@ export function unsettledSystems(comparison: Comparison, mayRefine: boolean): Se
   for (const row of rows.filter(({ isHopeless }) => !isHopeless)) {
     const reference = referenceOf(row, rows);
     const rivals =
-      row === reference ? rows.filter((each) => each !== row && each.replica === row.replica) : [reference];
+      row === reference ? rows.filter((each) => each !== row && referenceOf(each, rows) === row) : [reference];
     const isOpen = (other: Row) =>
       other.results.length >= row.results.length &&
       needsSeed(comparison, row === reference ? other : row, reference, mayRefine);
@@ -46,10 +46,8 @@ export function unsettledSystems(comparison: Comparison, mayRefine: boolean): Se
 }
 
 /** Returns the row that another is measured against: one machine with its kind of replica, or else the fastest. */
-function referenceOf({ replica }: Row, rows: readonly Row[]): Row {
-  const alike = rows.filter((row) => row.replica === replica);
-
-  return alike.find(({ system }) => system.isBaseline) ?? byTime(alike)[0]!;
+function referenceOf(row: Row, rows: readonly Row[]): Row {
+  return baselineOf(row, rows) ?? byTime(rows.filter(({ replica }) => replica === row.replica))[0]!;
 }
 
 function needsSeed(comparison: Comparison, row: Row, reference: Row, mayRefine: boolean): boolean {

@@ -45,9 +45,18 @@ export function rowsOf<R extends Run>({
   );
 }
 
-/** Returns the row of one machine with the same kind of replica, if there is one. */
-export function baselineOf({ replica }: Row, rows: readonly Row[]): Row | undefined {
-  return rows.find((row) => row.system.isBaseline && row.replica === replica);
+/**
+ * Returns the row of one machine with the same kind of replica, if there is one. If a sweep has made several, it is the fastest of
+ * those that agree with the row's swept values.
+ */
+export function baselineOf(
+  { system, replica }: Pick<Row, 'system' | 'replica'>,
+  rows: readonly Row[],
+): Row | undefined {
+  const agrees = ({ swept = {} }: MeasuredSystem) =>
+    Object.entries(swept).every(([path, value]) => (system.swept?.[path] ?? value) === value);
+  const alike = rows.filter((row) => row.system.isBaseline && row.replica === replica);
+  return byTime(alike.filter((row) => agrees(row.system)))[0] ?? byTime(alike)[0];
 }
 
 /** Sorts rows from the fastest to those that have missed the target. */

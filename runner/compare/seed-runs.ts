@@ -3,7 +3,7 @@ import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { spread } from '../results/summary/summary.ts';
 import type { LengthRange, ReplicaResult, Run, Trial } from './comparison.ts';
 import { NOISE_DEVIATIONS, shortfallOf } from './crossing.ts';
-import { candidateLengths, nextLength, type SearchStart } from './length-search.ts';
+import { candidateLengths, isBracketed, nextLength, type SearchStart } from './length-search.ts';
 import type { Row } from './rows.ts';
 
 /** A search gives up at this multiple of a scenario's own length. */
@@ -25,6 +25,10 @@ export interface SearchInit {
   readonly firstRun: Run | undefined;
   /** The results of the earlier seeds. */
   readonly rows: readonly Row[];
+  /** The length that the best trial of a tuning has needed. */
+  readonly tunedLength?: number | null | undefined;
+  /** Whether two lengths around the answer are enough. */
+  readonly isRough?: boolean;
   /** The time of one machine with a kind of replica and this seed, or null if there is none. */
   readonly secondsToBeat: (replica: string | null) => Promise<number | null>;
   readonly isOutOfTime: () => boolean;
@@ -70,12 +74,17 @@ async function nextLengthOf(
   if (row?.isHopeless) return null;
   const resultIn = (run: Run) => run.replicas.find((each) => each.replica === replica);
   const attempts = runs.map((run) => ({ length: run.length!, meetsTarget: meets(resultIn(run), target) }));
+  if (init.isRough && isBracketed(candidates, attempts)) return null;
   const longest = runs.at(-1);
   const isShort = range.own === null && longest !== undefined && longest.steps < MIN_TELLING_STEPS;
-  const next = nextLength(candidates, attempts, startOf(row, init), isShort ? STRIDES.fromNothing / 2 : undefined);
+  const start = startOf(row, init);
+  const next = nextLength(candidates, attempts, start, isShort ? STRIDES.fromNothing / 2 : undefined);
   if (next === null || longest === undefined || attempts.some(({ meetsTarget }) => meetsTarget)) return next;
 
-  if (longest.isCutShort || resultIn(longest)?.isTooLarge || (range.own === null && init.isOutOfTime())) return null;
+  // A miss near a length that has met the target before should not count, only because other runs have used up the time.
+  const isNearGuide = start.stride === STRIDES.fromOtherSeeds && longest.length! < MAX_LENGTH_FACTOR * start.length;
+  const isOutOfTime = range.own === null && !isNearGuide && init.isOutOfTime();
+  if (longest.isCutShort || resultIn(longest)?.isTooLarge || isOutOfTime) return null;
   const limit = range.own && (candidates.find((length) => length >= MAX_LENGTH_FACTOR * range.own!) ?? next);
   const givesUp =
     limit === null
@@ -87,11 +96,12 @@ async function nextLengthOf(
   return givesUp ? null : limit;
 }
 
-function startOf(row: Row | undefined, { firstRun, range }: SearchInit): SearchStart {
+function startOf(row: Row | undefined, { firstRun, range, tunedLength }: SearchInit): SearchStart {
   // A script's search needs short runs to see that its score has stalled, so it does not start from a miss.
   const guides = row?.results.filter(({ seconds }) => seconds !== null || range.own !== null) ?? [];
   const earlier = spread(guides.map(({ run }) => run.length!));
-  if (earlier !== null) return { length: earlier.median, stride: STRIDES.fromOtherSeeds };
+  const known = earlier?.median ?? tunedLength;
+  if (known != null) return { length: known, stride: STRIDES.fromOtherSeeds };
   if (range.own === null) return { length: range.shortest, stride: STRIDES.fromNothing };
   return { length: firstRun?.neededLength ?? 2 * range.own, stride: STRIDES.fromFirstRun };
 }

@@ -1,13 +1,16 @@
 import { sum } from '../results/report/over-peers.ts';
-import type { Comparison, Run, Runner, Setting, System, Trial, TrialPlan } from './comparison.ts';
+import type { Comparison, NamedTuning, Run, Runner, Setting, System, Trial, TrialPlan } from './comparison.ts';
 import { MIN_QUOTED_SEEDS, REFINING_MINUTES, unsettledSystems } from './more-seeds.ts';
+import { parametersText } from './parameters.ts';
 import type { Progress } from './progress.ts';
-import { type Row, rowsOf } from './rows.ts';
+import { baselineOf, type Row, rowsOf } from './rows.ts';
 import { runLengths, searchLengths, type Train } from './seed-runs.ts';
 import { Interrupted, inSequence, type RunTasks } from './tasks.ts';
+import { tune } from './tuning/tune.ts';
 
 /** The runs that a search usually takes. It only serves the estimate of the remaining time. */
 const RUNS_PER_SEARCH = 4;
+const RUNS_PER_TRIAL = 2;
 const MINUTE_MS = 60_000;
 
 const plannedSeeds = ({ seeds, refines }: TrialPlan) => seeds ?? (refines ? MIN_QUOTED_SEEDS : 1);
@@ -23,6 +26,7 @@ interface RunningSystem<R extends Run> extends System<R> {
   readonly seeds: (R & Trial)[][];
   /** By runner. */
   readonly firstRuns: R[];
+  readonly tunings: NamedTuning[];
   /** The number of seeds that have been scheduled. */
   scheduled: number;
 }
@@ -49,7 +53,7 @@ export class SettingRuns<R extends Run, Json extends object> {
     this.#plan = plan;
     this.#runTasks = runTasks;
     this.#all = setting.systems
-      .map((system) => ({ ...system, seeds: [], firstRuns: [], scheduled: 0 }))
+      .map((system) => ({ ...system, seeds: [], firstRuns: [], tunings: [], scheduled: 0 }))
       .sort((a, b) => Number(b.isBaseline) - Number(a.isBaseline));
     progress.expect(() => this.#estimateRuns());
   }
@@ -85,6 +89,13 @@ export class SettingRuns<R extends Run, Json extends object> {
   }
 
   async #runTurn(due: readonly RunningSystem<R>[]): Promise<void> {
+    await this.#runTasks(
+      due.filter(({ seeds }) => seeds.length === 0),
+      async (system) => {
+        const tunings = await this.#runTasks(system.runners, (runner) => this.#tune(runner));
+        system.tunings.push(...tunings.filter((tuning) => tuning !== null));
+      },
+    );
     const earlier = this.#rows;
     const turns = due.map((system) => {
       const rows = earlier.filter((row) => row.system === system);
@@ -92,18 +103,18 @@ export class SettingRuns<R extends Run, Json extends object> {
       const seeds = Array.from({ length: count }, (_, k) => this.#setting.firstSeed + system.seeds.length + k);
       return { system, rows, seeds };
     });
-    let baseline: Promise<unknown> = Promise.resolve();
+    const baselines: Promise<unknown>[] = [];
     await this.#runTasks(turns, ({ system, rows, seeds }) => {
       const secondsToBeat = async (seed: number, replica: string | null) => {
         if (system.isBaseline) return null;
-        await baseline;
-        const row = this.#rows.find((each) => each.system.isBaseline && each.replica === replica);
+        await Promise.all(baselines);
+        const row = baselineOf({ system, replica }, this.#rows);
         return row?.results.find(({ run }) => run.seed === seed)?.seconds ?? null;
       };
       const running = this.#runTasks(seeds, (seed) =>
         this.#runSeed(system, seed, rows, (replica) => secondsToBeat(seed, replica)),
       ).then((runs) => system.seeds.push(...runs));
-      if (system.isBaseline) baseline = running;
+      if (system.isBaseline) baselines.push(running);
       return running;
     });
   }
@@ -128,15 +139,25 @@ export class SettingRuns<R extends Run, Json extends object> {
     for (const search of searches) this.#searches.add(search);
     const runs = await this.#runTasks(searches, async (search, index) => {
       const { runner } = search;
-      const train: Train<R> = (length) =>
-        this.#train(runner, { seed, length }).finally(() => {
-          search.runsLeft = Math.max(1, search.runsLeft - 1);
-        });
+      const tuning = system.tunings.find(({ name }) => name === runner.name);
+      const train: Train<R> = async (length) => {
+        const run = await this.#train(runner, { seed, length, ...(tuning && { tuned: tuning.best }) }, `seed ${seed}`);
+        search.runsLeft = Math.max(1, search.runsLeft - 1);
+        this.#spentMs += run.tookMs;
+        return run;
+      };
       try {
         if (lengths !== 'searched') return await runLengths(train, lengths, target);
         const { range } = runner;
         if (range.own !== null) system.firstRuns[index] ??= await train(null);
-        const init = { target, range, firstRun: system.firstRuns[index], rows, secondsToBeat };
+        const init = {
+          target,
+          range,
+          firstRun: system.firstRuns[index],
+          rows,
+          tunedLength: tuning?.length,
+          secondsToBeat,
+        };
         return await searchLengths(train, { ...init, isOutOfTime: () => this.#isOutOfTime });
       } finally {
         this.#searches.delete(search);
@@ -145,11 +166,31 @@ export class SettingRuns<R extends Run, Json extends object> {
     return runs.flat();
   }
 
-  async #train(runner: Runner<R>, trial: Trial): Promise<R & Trial> {
-    const { seed, length } = trial;
-    const run = await runner.run(trial, `${runner.name}, seed ${seed}${lengthText(length, this.#setting.lengthUnit)}`);
+  /** Tuning does not count toward the budget, which is for seeds. */
+  async #tune(runner: Runner<R>): Promise<NamedTuning | null> {
+    const { name, space, range } = runner;
+    if (space === undefined || Object.keys(space.ranges).length === 0) return null;
+    const { target, firstSeed } = this.#setting;
+    const runsPerTrial = Math.min(RUNS_PER_TRIAL, runsPerSeed(this.#plan));
+    const search = { runsLeft: space.trials * runsPerTrial };
+    this.#searches.add(search);
+    const train = (trial: Required<Trial>, number: number) => {
+      search.runsLeft = (space.trials - number + 1) * runsPerTrial;
+      return this.#train(runner, trial, `trial ${number} (${parametersText(trial.tuned)})`);
+    };
+    try {
+      return { name, ...(await tune({ space, target, range, plan: this.#plan, firstSeed, train })) };
+    } finally {
+      this.#searches.delete(search);
+    }
+  }
+
+  async #train(runner: Runner<R>, trial: Trial, purpose: string): Promise<R & Trial> {
+    const run = await runner.run(
+      trial,
+      `${runner.name}, ${purpose}${lengthText(trial.length, this.#setting.lengthUnit)}`,
+    );
     if (run === null) throw new Interrupted();
-    this.#spentMs += run.tookMs;
     return { ...run, ...trial };
   }
 

@@ -73,7 +73,7 @@ function answerOf(comparison: Comparison): Answer {
   if (general.length > 0) return general;
   const goal = goalText(comparison.target);
   const all = rowsOf(comparison);
-  const hasBaseline = comparison.systems.length > 1 && all.some(({ system }) => system.isBaseline);
+  const hasBaseline = new Set(comparison.systems.map(({ isBaseline }) => isBaseline)).size > 1;
   const { replica } = all.find(({ seconds }) => seconds !== null) ?? all[0]!;
   const rows = byTime(all.filter((row) => (hasBaseline ? baselineOf(row, all) : row.replica === replica)));
   const others = rows.filter(({ system }) => !(hasBaseline && system.isBaseline));

@@ -11,7 +11,11 @@ function write(name: string, text = `changed ${name}`): void {
   mkdirSync(dirname(join(root, name)), { recursive: true });
   writeFileSync(join(root, name), text);
 }
-const inputs = () => new ScriptInputs(['sh', '../project/train.sh', '--data=../named'], 'runs/compare');
+const inputs = (strategy = 'adaptive') =>
+  new ScriptInputs(
+    { command: ['sh', '../project/train.sh', '--data=../named'], strategy, parameters: {} },
+    'runs/compare',
+  );
 const fingerprint = () => JSON.stringify(inputs().fingerprint);
 
 beforeEach(() => {
@@ -53,6 +57,13 @@ test.each([
   const before = fingerprint();
   vi.stubEnv(name, '2');
   expect(fingerprint() !== before).toBe(isNoticed);
+});
+
+test("a change of a strategy's file is noticed, wherever it is", () => {
+  write('elsewhere/demo.py', '1');
+  const before = JSON.stringify(inputs('../elsewhere/demo.py').fingerprint);
+  write('elsewhere/demo.py');
+  expect(JSON.stringify(inputs('../elsewhere/demo.py').fingerprint)).not.toBe(before);
 });
 
 test('what a run saves is no input, until something else changes it', async () => {

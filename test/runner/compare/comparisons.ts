@@ -58,6 +58,7 @@ export function systemOf(name: string, ...seeds: (number | null | (Run & Trial) 
     isBaseline: name === 'one machine',
     point: pointOf(name),
     firstRuns: [],
+    tunings: [],
     seeds: seeds.map((seed, index) => runsOf(seed).map((run) => ({ ...run, seed: index + 1 }))),
   };
 }
