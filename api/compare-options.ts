@@ -8,8 +8,6 @@ export interface CompareOptions extends Omit<ScenarioOptions, 'peers' | 'set'> {
   readonly peers?: number | readonly number[] | undefined;
   /** The exchange strategies to compare, such as `['partial', 'dense']`. The default is `one-machine` and all that exchange updates. */
   readonly strategies?: readonly string[] | undefined;
-  /** Python baselines to include, such as `['ddp', 'hivemind']`. They need the mode `real` or `hosts`. */
-  readonly external?: readonly string[] | undefined;
   /** The number of seeds per system. By default, seeds are added until the verdict is clear, up to 10. */
   readonly seeds?: number | undefined;
   /** The lengths to run instead of searching. They replace `{length}` in a script's command, or a scenario's limit. */

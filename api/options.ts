@@ -37,7 +37,6 @@ const shapes = {
     peers: z.union([scenario.peers, z.array(scenario.peers).min(1)]),
     jobs: integer(1, 1_024),
     strategies: strings.min(1).meta({ description: 'a non-empty list of strategy names' }),
-    external: strings,
     seeds: integer(1, 1_000),
     lengths: z.array(z.number().gt(0)),
     maxMinutes: integer(1, 10_080),

@@ -5,7 +5,6 @@ import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
 import { manyPeers } from './many-peers.ts';
 import { realClock } from './real-clock.ts';
-import { rivals } from './rivals.ts';
 import { scaling } from './scaling.ts';
 import { sidecarSpeed } from './sidecar-speed.ts';
 import { onLink } from './speed-up/on-link.ts';
@@ -27,7 +26,6 @@ export const benchmarks: readonly Benchmark[] = [
   unequal,
   forwarding,
   swarmSize,
-  rivals,
   ddpHosts,
   gpu,
   sidecarSpeed,

@@ -15,7 +15,6 @@ const SYSTEM_COLORS: Readonly<Record<string, string>> = {
   SparseLoCo: '#009e73',
   DiLoCo: '#cc79a7',
   DGC: '#e69f00',
-  hivemind: '#7b3294',
   PowerSGD: '#8c6d31',
 };
 

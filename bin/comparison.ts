@@ -76,7 +76,6 @@ export function takesComparison(command: Command): Command {
         `strategies to compare, or one-machine; a script takes ${[OWN_STRATEGY, ...Object.keys(RIVALS)].join(', ')} or a Python file (default: the scenario's and one-machine, then the built-in trainer's others)`,
         parseList,
       )
-      .option('--external <names>', 'Python baselines for the built-in trainer, such as ddp,hivemind', parseList)
       .addOption(
         new Option('--mode <name>', 'run peers on a virtual clock, in local processes, or in network namespaces')
           .choices(['simulated', 'real', 'hosts'])

@@ -5,7 +5,7 @@ const RESULTS = { 'Results:': ['--out', '--json'] };
 /** The headings in the help of the commands that have many flags. A flag that is not listed stays under "Options". */
 const FLAG_GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   compare: {
-    'What to compare:': ['--strategies', '--peers', '--links', '--steps', '--set', '--external'],
+    'What to compare:': ['--strategies', '--peers', '--links', '--steps', '--set'],
     'Search:': ['--seed', '--seeds', '--lengths', '--max-minutes', '--tune', '--no-tune', '--trials'],
     'Your own script:': ['--target', '--baseline', '--rival', '--latency', '--timeout'],
     'Execution:': ['--mode', '--coding', '--backend', '--jobs', '--fresh'],

@@ -194,8 +194,6 @@ for (const { path, text } of outputFiles) {
 }
 cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true });
 for (const addon of SIMD_ADDONS) cpSync(addon, join(made, addon));
-const external = 'trainer/compare/external';
-cpSync(`${external}/train.py`, join(made, external, 'train.py'));
 const copied = copyPackages(made).map(packageIn);
 writeFileSync(join(made, NOTICES_FILE), noticesOf([...bundledPackages(metafile), ...copied]));
 await bundleForPython();

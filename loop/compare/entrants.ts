@@ -1,9 +1,9 @@
 /** Decides which systems train a script, and with which parameters. */
 import { parse } from 'node:path';
-import { type Assignment, type Fields, isFixed, requireSystems } from '../../runner/compare/assignments.ts';
+import { type Assignment, type Fields, requireSystems } from '../../runner/compare/assignments.ts';
 import { ONE_MACHINE } from '../../runner/compare/comparison.ts';
 import { assignmentTexts, type ParameterValues } from '../../runner/compare/parameters.ts';
-import { cornersOf, type Variant, variantsOf } from '../../runner/compare/variants.ts';
+import { cornersOf, type Variant, variantsOf, withRanges } from '../../runner/compare/variants.ts';
 import { unknownField } from '../../src/config/check.ts';
 import { parseAssignment } from '../../src/config/overrides.ts';
 import { configError } from '../../src/support/errors.ts';
@@ -45,8 +45,6 @@ interface Program {
 
 /** One machine, a strategy or a rival's script, with one combination of its swept values. */
 export interface Entrant extends Program, Variant {
-  /** Those of its `parameters` that not all systems have. */
-  readonly own: ParameterValues;
   /** The scenario's parameters that it takes. */
   readonly inherited: ScriptScenario['parameters'];
 }
@@ -70,24 +68,20 @@ export function entrantsOf(
   for (const assignment of assignments) requireEffect(assignment, programs, applies);
   return programs.flatMap((program) => {
     const { name, strategy, command } = program;
-    const applied = assignments.filter(
-      ({ system, path }) => system === name || (system === null && applies(program, path)),
-    );
-    const isOwn = (path: string) =>
-      applied.some((each) => each.path === path && (each.system !== null || !isFixed(each)));
+    const isSet = (path: string) => assignments.some((each) => each.system === null && each.path === path);
     // The parameters of the scenario's own strategy mean nothing to another.
     const isInherited = (path: string) =>
-      hasParameter(command, path) ||
-      (applies(program, path) && (strategy === scenario.strategy || applied.some((each) => each.path === path)));
+      hasParameter(command, path) || (applies(program, path) && (strategy === scenario.strategy || isSet(path)));
     const inherited = Object.fromEntries(
       Object.entries(scenario.parameters).filter(([key]) => isInherited(PARAMETERS + key)),
     );
-    const ranges = Object.entries(RIVALS[strategy] ?? {})
-      .map(([key, range]) => [PARAMETERS + key, range] as const)
-      .filter(([path]) => !hasParameter(command, path));
-    return variantsOf(applied, name, Object.fromEntries(ranges), options.tune ?? false).map((variant) => {
-      const own = Object.fromEntries(Object.entries(variant.parameters).filter(([path]) => isOwn(path)));
-      const entrant = { ...program, ...variant, own, inherited };
+    const ranges = Object.fromEntries(
+      Object.entries(RIVALS[strategy] ?? {})
+        .map(([key, range]) => [PARAMETERS + key, range] as const)
+        .filter(([path]) => !hasParameter(command, path)),
+    );
+    return variantsOf(assignments, name, (path) => applies(program, path)).map((variant) => {
+      const entrant = { ...program, ...withRanges(variant, options.tune ? ranges : {}, ranges), inherited };
       for (const corner of cornersOf(variant)) scenarioOf(entrant, scenario, corner);
       return entrant;
     });

@@ -1,3 +1,4 @@
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { saveFiles } from '../../src/system/save-files.ts';
 import type { ProgressOutput } from '../local/progress-output.ts';
@@ -9,6 +10,8 @@ import { Progress } from './progress.ts';
 import { cacheKeyOf, KEY_CHARACTERS } from './run-cache.ts';
 import type { Section } from './sweep.ts';
 import { Interrupted } from './tasks.ts';
+
+const FIGURES_FOLDER = 'figures';
 
 export interface ComparisonOutcome<Json> {
   readonly sections: readonly Section[];
@@ -29,7 +32,7 @@ export interface ComparisonComponents {
 }
 
 /**
- * Runs a comparison, and writes `compare.json`, `compare.html` and the CSV files. Returns null if it is interrupted.
+ * Runs a comparison, and writes `compare.json`, `compare.html`, the CSV files and the figures. Returns null if it is interrupted.
  *
  * @param args The arguments with which `murmur` runs it.
  */
@@ -57,8 +60,10 @@ async function writeResults<Json extends object>(
   const results = sections.map(({ comparison, findings }) => ({ ...comparison.json, ...findings }));
   const json = results.length === 1 ? results[0]! : results;
   // Imported lazily, because the charting library is slow to load.
-  const { comparisonPage } = await import('./page.ts');
+  const { comparisonPage, figureFiles } = await import('./page.ts');
+  const figures = figureFiles(sections);
   const files = {
+    ...Object.fromEntries([...figures].map(([name, svg]) => [join(FIGURES_FOLDER, name), svg])),
     'compare.json': `${JSON.stringify(json, null, 2)}\n`,
     'compare.html': comparisonPage(sections),
     'runs.csv': runsCsv(comparisons),
@@ -71,5 +76,10 @@ async function writeResults<Json extends object>(
     const placed = Object.entries(files).map(([name, text]) => [join(place, name), Buffer.from(text)] as const);
     await saveFiles(placed, { field: '--out', isOwn: true });
   }
+  // The figures of an earlier comparison would pass for those of this one.
+  const stale = (await readdir(join(folder, FIGURES_FOLDER))).filter(
+    (name) => name.endsWith('.svg') && !figures.has(name),
+  );
+  for (const name of stale) await rm(join(folder, FIGURES_FOLDER, name), { force: true });
   return { sections, results, json, pageFile: join(folder, 'compare.html'), keptFolder };
 }

@@ -260,7 +260,6 @@ export interface GridOptions {
   readonly links?: readonly string[] | undefined;
   readonly steps?: readonly string[] | undefined;
   readonly strategies?: readonly string[] | undefined;
-  readonly external?: readonly string[] | undefined;
   readonly set?: readonly string[] | undefined;
   readonly tune?: boolean | undefined;
   readonly trials?: number | undefined;

@@ -10,6 +10,7 @@ import { bytes, type Quantity, rate, runTime, samples, steps } from '../results/
 import { medianCurve } from '../results/report/score-curves.ts';
 import { spread } from '../results/summary/summary.ts';
 import type { Comparison } from './comparison.ts';
+import { figureFile } from './figure-file.ts';
 import { type Findings, tableOf } from './findings.ts';
 import { countsCompleteRuns } from './lengths.ts';
 import { costOf, type Row, rowsOf, type SeedResult } from './rows.ts';
@@ -21,6 +22,8 @@ import type { Estimate } from './trimmed-mean.ts';
 const SENT = bytes('bytes sent by all peers');
 /** The first scores would squeeze all others, so the axis shows this multiple of their median distance from the target. */
 const SHOWN_DISTANCES = 6;
+/** A file's name has two titles, and most file systems allow 255 bytes. */
+const MAX_SLUG_LENGTH = 100;
 
 /** Renders all settings as one self-contained page. */
 export function comparisonPage(sections: readonly Section[]): string {
@@ -32,6 +35,32 @@ export function comparisonPage(sections: readonly Section[]): string {
     `<p>Murmuration ${escapeHtml(version)} made this page with <code>${escapeHtml(command)}</code></p>`,
   ];
   return page(`Comparison: ${sweeps[0]?.name ?? sections[0]!.comparison.title}`, body.join('\n'));
+}
+
+/** Renders each figure of the page as an SVG file. Returns the files' contents by their names. */
+export function figureFiles(sections: readonly Section[]): Map<string, string> {
+  const sweeps = sweepsOf(sections);
+  const groups = [
+    ...sweeps.map((sweep) => ({ subject: sweep.name, figures: sweepFigures(sweep), isOnly: sweeps.length === 1 })),
+    ...sections.map(({ comparison, findings }) => ({
+      subject: comparison.title,
+      figures: Object.values(figuresOf(comparison, findings)).flat(),
+      isOnly: sections.length === 1,
+    })),
+  ];
+  const files = new Map<string, string>();
+  for (const { subject, figures, isOnly } of groups) {
+    for (const figure of figures) {
+      const stem = (isOnly ? [figure.title] : [subject, figure.title]).map(slugOf).join('-');
+      const content = figureFile(figure, subject);
+      if (content !== null) files.set(`${stem}${files.has(`${stem}.svg`) ? `-${files.size}` : ''}.svg`, content);
+    }
+  }
+  return files;
+}
+
+function slugOf(title: string): string {
+  return (title.toLowerCase().match(/[a-z\d]+/g) ?? []).join('-').slice(0, MAX_SLUG_LENGTH);
 }
 
 function sweepSection(sweep: Sweep): string {

@@ -26,18 +26,27 @@ export function sweepFigures({ axes, results }: Sweep): Figure[] {
     const title = `Time to target vs. ${axis.name}`;
     if (linesOf(results, others).length <= MAX_LINES || others.length === 0)
       return figureOf(title, axis, results, others);
-    const swarms = results.filter(({ isBaseline }) => !isBaseline);
-    return [...Map.groupBy(swarms, (result) => conditionsOf(result, others))].map(([conditions, alike]) => {
-      const baselines = results.filter((each) => each.isBaseline && alike.some(({ stepMs }) => stepMs === each.stepMs));
-      return figureOf(`${title}, with ${conditions}`, axis, [...baselines, ...alike], []);
-    });
+    const varied = results.filter((result) => valueOn(axis, result) !== null);
+    const swarms = varied.filter(({ isBaseline }) => !isBaseline);
+    return [...Map.groupBy(swarms.length > 0 ? swarms : varied, (result) => conditionsOf(result, others))].map(
+      ([conditions, alike]) => {
+        const agrees = (result: SweepResult) =>
+          others.every((each) => [null, valueOn(each, alike[0]!)].includes(valueOn(each, result)));
+        return figureOf(`${title}, with ${conditions}`, axis, results.filter(agrees), []);
+      },
+    );
   });
 }
 
-/** Names a result's values on some axes. One machine depends only on the step time. */
+/** Returns null if a result does not depend on an axis, as one machine does not on the number of peers. */
+function valueOn({ key }: Axis, { values, isBaseline }: SweepResult): number | null {
+  return isBaseline && key === 'peers' ? null : (values[key] ?? null);
+}
+
+/** Names a result's values on some axes. */
 function conditionsOf(result: SweepResult, axes: readonly Axis[]): string {
-  const relevant = axes.filter(({ key }) => result[key] !== null && (key === 'stepMs' || !result.isBaseline));
-  return relevant.map((axis) => valueText(axis, result[axis.key]!)).join(', ');
+  const relevant = axes.filter((axis) => valueOn(axis, result) !== null);
+  return relevant.map((axis) => valueText(axis, valueOn(axis, result)!)).join(', ');
 }
 
 function linesOf(results: readonly SweepResult[], others: readonly Axis[]): Line[] {
@@ -54,20 +63,22 @@ function linesOf(results: readonly SweepResult[], others: readonly Axis[]): Line
 
 function figureOf(title: string, axis: Axis, results: readonly SweepResult[], others: readonly Axis[]): Figure {
   const lines = linesOf(results, others);
-  const ticks = [...new Set(results.flatMap((each) => (each.isBaseline ? [] : each[axis.key]!)))].sort((a, b) => a - b);
+  const ticks = [...new Set(results.flatMap((each) => valueOn(axis, each) ?? []))].sort((a, b) => a - b);
   const times = results.flatMap(({ row }) => row.seconds?.mean || []);
   const ends = results.flatMap(({ row }) => row.seconds?.high || []);
   const top = Math.min(2 * Math.max(...times), Math.max(...times, ...ends)) * MARGIN;
   const isYLogarithmic = Math.max(...times) > MAX_LINEAR_RATIO * Math.min(...times);
+  const [first, last] = [ticks[0]!, ticks.at(-1)!];
+  const margin = ((MARGIN - 1) * (last - first)) / 2;
   const missed = (line: Line) => line.results.some(({ row }) => row.seconds === null);
   return {
     title,
     description: `${title}, for each system`,
     legend: lines.map((line) => ({ ...line, label: missed(line) ? `${line.label} (not always reached)` : line.label })),
-    x: { name: axis.name, units: [[1, axis.unit]] },
-    xDomain: [ticks[0]! / MARGIN, ticks.at(-1)! * MARGIN],
+    x: { name: printable(axis.name), units: [[1, axis.unit ?? '']] },
+    xDomain: first > 0 ? [first / MARGIN, last * MARGIN] : [first - margin, last + margin],
     xTicks: ticks,
-    isLogarithmic: true,
+    isLogarithmic: first > 0,
     y: { ...runTime, name: 'time to target' },
     yDomain: [isYLogarithmic ? Math.min(...times) / MARGIN ** 2 : 0, top],
     isYLogarithmic,
@@ -76,22 +87,21 @@ function figureOf(title: string, axis: Axis, results: readonly SweepResult[], ot
   };
 }
 
-function marksOf(
-  { results, color, dash }: Line,
-  { key }: Axis,
-  ticks: readonly number[],
-  { x, y }: Frame,
-): Plot.Markish {
+function marksOf({ results, color, dash }: Line, axis: Axis, ticks: readonly number[], { x, y }: Frame): Plot.Markish {
   const style = { stroke: color, strokeDasharray: dashes[dash], strokeWidth: 2, clip: true };
-  const timed = results.flatMap(({ row, ...point }) => (row.seconds?.mean ? { ...point, ...row.seconds } : []));
-  if (key !== 'stepMs' && results[0]!.isBaseline) return Plot.ruleY(timed, { ...style, y: ({ mean }) => y(mean) });
+  const timed = results.flatMap((result) =>
+    result.row.seconds?.mean ? { value: valueOn(axis, result)!, ...result.row.seconds } : [],
+  );
+  if (valueOn(axis, results[0]!) === null) return Plot.ruleY(timed, { ...style, y: ({ mean }) => y(mean) });
   // A value at which the target was missed leaves a gap in the line.
-  const places = ticks.map((tick) => [x(tick), y(timed.find((each) => each[key] === tick)?.mean ?? Number.NaN)]);
+  const places = ticks
+    .filter((tick) => results.some((each) => valueOn(axis, each) === tick))
+    .map((tick) => [x(tick), y(timed.find((each) => each.value === tick)?.mean ?? Number.NaN)]);
   const intervals = timed.filter(({ low }) => low !== null);
   return [
     Plot.line(places, style),
     Plot.ruleX(intervals, {
-      x: (each) => x(each[key]),
+      x: (each) => x(each.value),
       // A logarithmic axis has no zero.
       y1: ({ low, mean }) => y(Math.max(low, mean / 100)),
       y2: ({ high }) => y(high),

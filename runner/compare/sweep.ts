@@ -1,7 +1,9 @@
-/** The results of a comparison that varies the peers, the link or the step time. */
+/** The results of a comparison that varies the peers, the link, the step time or a parameter. */
 import { formatSeconds } from '../../src/support/format.ts';
-import type { Comparison, SweepPoint } from './comparison.ts';
+import type { Comparison } from './comparison.ts';
 import { type Findings, type RowResult, speedUpText } from './findings.ts';
+import { parameterName } from './parameters.ts';
+import { variantName } from './variants.ts';
 
 export interface Section {
   readonly comparison: Comparison;
@@ -9,9 +11,11 @@ export interface Section {
 }
 
 export interface Axis {
-  readonly key: 'peers' | 'linkMbits' | 'stepMs';
+  /** A field of `SweepPoint`, or the path of a parameter. */
+  readonly key: string;
   readonly name: string;
-  readonly unit: string;
+  /** Null for a parameter. */
+  readonly unit: string | null;
 }
 
 const AXES: readonly Axis[] = [
@@ -20,7 +24,10 @@ const AXES: readonly Axis[] = [
   { key: 'stepMs', name: 'step time', unit: 'ms' },
 ];
 
-export interface SweepResult extends SweepPoint {
+export interface SweepResult {
+  readonly series: string;
+  /** By the key of each axis. Null or missing if the system does not depend on it. */
+  readonly values: Readonly<Record<string, number | null>>;
   readonly isBaseline: boolean;
   readonly row: RowResult;
   readonly speedUp: string | null;
@@ -41,7 +48,13 @@ export function sweepsOf(sections: readonly Section[]): Sweep[] {
     const keyOf = ({ row, speedUp: _, ...point }: SweepResult) => JSON.stringify([point, row.seconds]);
     const results = [...new Map(all.map((result) => [keyOf(result), result])).values()];
     const swarms = results.filter(({ isBaseline }) => !isBaseline);
-    const axes = AXES.filter(({ key }) => new Set(swarms.map((result) => result[key])).size > 1);
+    const paths = new Set(results.flatMap(({ values }) => Object.keys(values))).difference(
+      new Set(AXES.map(({ key }) => key)),
+    );
+    const axes = [
+      ...AXES.filter(({ key }) => new Set(swarms.map(({ values }) => values[key])).size > 1),
+      ...[...paths].map((key) => ({ key, name: parameterName(key), unit: null })),
+    ];
     return axes.length === 0 ? [] : { name, axes, results };
   });
 }
@@ -49,15 +62,27 @@ export function sweepsOf(sections: readonly Section[]): Sweep[] {
 function resultsOf({ comparison, findings }: Section): SweepResult[] {
   const areDense = findings.rows.every(({ replica }) => replica === null);
   return findings.rows.map((row) => {
-    const { point, isBaseline } = comparison.systems.find(({ name }) => name === row.system)!;
-    const series = areDense ? point.series : `${point.series} (${row.replica ?? 'dense'})`;
-    return { ...point, series, isBaseline, row, speedUp: isBaseline ? null : speedUpText(row, findings) };
+    const { point, isBaseline, swept = {} } = comparison.systems.find(({ name }) => name === row.system)!;
+    const { series: own, ...place } = point;
+    // Only numbers have an axis.
+    const { numbers = [], others = [] } = Object.groupBy(Object.entries(swept), ([, value]) =>
+      typeof value === 'number' ? 'numbers' : 'others',
+    );
+    const name = variantName(own, { swept: Object.fromEntries(others) });
+    const series = areDense ? name : `${name} (${row.replica ?? 'dense'})`;
+    return {
+      series,
+      values: { ...place, ...Object.fromEntries(numbers) },
+      isBaseline,
+      row,
+      speedUp: isBaseline ? null : speedUpText(row, findings),
+    };
   });
 }
 
-/** Returns a value on an axis with its unit, such as `4 peers` or `20 Mbit/s`. */
+/** Returns a value on an axis with its unit, such as `4 peers`, `20 Mbit/s` or `rank=2`. */
 export function valueText({ name, unit }: Axis, value: number): string {
-  return `${value} ${unit || name}`;
+  return unit === null ? `${name}=${value}` : `${value} ${unit || name}`;
 }
 
 /** Returns the table with its header. */
@@ -73,7 +98,7 @@ export function sweepTable({ axes, results }: Sweep): string[][] {
     .toSorted((a, b) => order.indexOf(a.series) - order.indexOf(b.series))
     .map((result) => [
       result.series,
-      ...axes.map(({ key }) => `${result[key] ?? '–'}`),
+      ...axes.map(({ key }) => `${result.values[key] ?? '–'}`),
       result.row.seconds ? formatSeconds(result.row.seconds.mean) : 'not reached',
       result.speedUp ?? '–',
     ]);

@@ -5,41 +5,55 @@ import { type ParameterRanges, type ParameterValues, parametersText } from './pa
 
 /** One combination of the values that a system sweeps. */
 export interface Variant {
-  /** Everything that `--set` has given a value, including `swept`. */
+  /** Everything that `--set` has given a value. */
   readonly parameters: ParameterValues;
+  /** Those of them that not all systems have. */
+  readonly own: ParameterValues;
+  /** Those of them that come from a list. */
   readonly swept: ParameterValues;
   /** What is left to tune. */
   readonly ranges: ParameterRanges;
 }
 
+/** What a strategy allows for a parameter. */
+export type Bounds = Pick<NumberRange, 'min' | 'max' | 'isWhole'>;
+
 /**
  * Returns a system's variants. An assignment for the system replaces one for all, and a later one replaces an earlier one.
  *
- * @param own The strategy's own ranges. They also bound those of `--set`.
- * @param tunesOwn Whether to tune those that `--set` leaves open.
+ * @param takes Whether an assignment for all systems applies to this one.
  */
 export function variantsOf(
   assignments: readonly Assignment[],
   name: string,
-  own: ParameterRanges,
-  tunesOwn: boolean,
+  takes: (path: string) => boolean,
 ): Variant[] {
-  const applied = [null, name].flatMap((scope) => assignments.filter(({ system }) => system === scope));
-  const byPath = new Map(applied.map((each) => [each.path, each]));
-  const given = [...byPath.values()].flatMap((each) =>
-    'range' in each ? [[each.path, bounded(each.range, own[each.path])] as const] : [],
-  );
-  const open = tunesOwn ? Object.entries(own).filter(([path]) => !byPath.has(path)) : [];
-  let variants: Variant[] = [{ parameters: {}, swept: {}, ranges: Object.fromEntries([...given, ...open]) }];
-  for (const { path, values } of [...byPath.values()].filter((each) => 'values' in each))
-    variants = variants.flatMap(({ parameters, swept, ranges }) =>
+  const common = assignments.filter(({ system, path }) => system === null && takes(path));
+  const scoped = assignments.filter(({ system }) => system === name);
+  const applied = [...new Map([...common, ...scoped].map((each) => [each.path, each])).values()];
+  const ranges = Object.fromEntries(applied.flatMap((each) => ('range' in each ? [[each.path, each.range]] : [])));
+  let variants: Variant[] = [{ parameters: {}, own: {}, swept: {}, ranges }];
+  for (const { system, path, values } of applied.filter((each) => 'values' in each))
+    variants = variants.flatMap(({ parameters, own, swept }) =>
       values.map((value) => ({
         parameters: { ...parameters, [path]: value },
+        own: system !== null || values.length > 1 ? { ...own, [path]: value } : own,
         swept: values.length > 1 ? { ...swept, [path]: value } : swept,
         ranges,
       })),
     );
   return variants;
+}
+
+/** Adds a strategy's own ranges for the parameters that `--set` leaves open, and keeps those of `--set` within its bounds. */
+export function withRanges(
+  variant: Variant,
+  own: ParameterRanges,
+  bounds: Readonly<Record<string, Bounds | ParameterRange>>,
+): Variant {
+  const given = Object.entries(variant.ranges).map(([path, range]) => [path, bounded(range, bounds[path])]);
+  const open = Object.entries(own).filter(([path]) => !(path in variant.parameters || path in variant.ranges));
+  return { ...variant, ranges: Object.fromEntries([...given, ...open]) };
 }
 
 /** Returns a name such as `powersgd, rank=2`. */
@@ -56,12 +70,12 @@ export function cornersOf({ ranges }: Variant): ParameterValues[] {
   );
 }
 
-function bounded(range: NumberRange, own: ParameterRange | undefined): NumberRange {
-  if (own === undefined || 'choices' in own) return range;
+function bounded(range: ParameterRange, bounds: Bounds | ParameterRange | undefined): ParameterRange {
+  if (bounds === undefined || 'choices' in bounds || 'choices' in range) return range;
   return {
     ...range,
-    ...(own.isWhole && { isWhole: true }),
-    ...(own.min !== undefined && { min: Math.min(own.min, range.low) }),
-    ...(own.max !== undefined && { max: Math.max(own.max, range.high) }),
+    ...(bounds.isWhole && { isWhole: true }),
+    ...(bounds.min !== undefined && { min: Math.min(bounds.min, range.low) }),
+    ...(bounds.max !== undefined && { max: Math.max(bounds.max, range.high) }),
   };
 }

@@ -6,6 +6,8 @@ export interface MethodParameter {
   readonly min?: number;
   readonly max?: number;
   readonly isInteger?: boolean;
+  /** For a strategy, the range in which `murmur compare --tune` starts to search. */
+  readonly tune?: readonly [low: number, high: number];
 }
 
 /** A number is short for `{ default }`. */

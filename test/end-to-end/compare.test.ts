@@ -1,7 +1,6 @@
 /** @module-tag slow */
-import { spawnSync } from 'node:child_process';
-import { access, readFile, writeFile } from 'node:fs/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { access, readFile } from 'node:fs/promises';
+import { expect, test } from 'vitest';
 import { describeOnHosts } from '../support/hosts.ts';
 import { Workplace } from './workplace.ts';
 
@@ -102,37 +101,24 @@ test('--steps is rejected outside a simulation', async () => {
   expect([status, stderr]).toEqual([2, expect.stringMatching(/^murmur: --steps: [^\n]+--mode simulated[^\n]*\n$/)]);
 });
 
-test('Python baselines require their packages and cannot be simulated', { tags: 'python' }, async () => {
-  // A Python with only the standard library.
-  await writeFile(workplace.path('bare-python'), '#!/bin/sh\nexec python3 -I -S "$@"\n', { mode: 0o755 });
-  vi.stubEnv('MURMUR_PYTHON', workplace.path('bare-python'));
-  onTestFinished(() => void vi.unstubAllEnvs());
-  const refusals = {
-    '--mode real --external ddp': /bare-python cannot import torch .*No module named 'torch'.* -m pip install torch/,
-    '--mode simulated --external ddp': /--external: .*--mode real/,
-    '--mode real --external horovod': /--external: expected one of .*ddp/,
-  };
-  for (const [flags, message] of Object.entries(refusals)) {
-    const { status, stderr } = await workplace.run('compare', 'small.mjs', ...flags.split(' '));
-    expect([status, stderr]).toEqual([2, expect.stringMatching(message)]);
-  }
-});
-
 describeOnHosts('peers on separate hosts', () => {
-  const python = process.env['MURMUR_PYTHON'] ?? 'python3';
-
-  test('are compared with PyTorch over the same links, including bytes sent', async ({ skip }) => {
-    skip(spawnSync(python, ['-c', 'import torch']).status !== 0, `${python} has no PyTorch`);
-    const systems = ['--strategies', 'partial', '--external', 'ddp', '--seeds', '1', '--lengths', '18000'];
+  test('are compared over the same links, including bytes sent', async () => {
+    const systems = ['--strategies', 'partial,all-reduce', '--seeds', '1', '--lengths', '18000'];
     const lines = ['--mode', 'hosts', '--links', '100mbit'];
     const { status, stdout, stderr } = await workplace.run('compare', 'small.mjs', ...systems, ...lines, '--json');
     expect([status, stderr]).toEqual([0, expect.stringContaining('small, 100mbit links, hosts')]);
     const { mode, systems: results } = JSON.parse(stdout);
-    const [partial, ddp] = results;
-    expect([mode, partial.name, partial.missed, ddp.name, ddp.missed]).toEqual(['hosts', 'partial', 0, 'ddp', 0]);
+    const [partial, ring] = results;
+    expect([mode, partial.name, partial.missed, ring.name, ring.missed]).toEqual([
+      'hosts',
+      'partial',
+      0,
+      'all-reduce',
+      0,
+    ]);
     // Dense gradients of 19,090 entries, summed by a ring all-reduce over three peers.
-    const steps = ddp.samplesToTarget.mean / 96;
-    expect(ddp.bytesToTarget.mean / steps).toBeGreaterThan(3 * (4 / 3) * 4 * 19_090);
-    expect(ddp.bytesToTarget.mean).toBeGreaterThan(5 * partial.bytesToTarget.mean);
+    const steps = ring.samplesToTarget.mean / 96;
+    expect(ring.bytesToTarget.mean / steps).toBeGreaterThan(3 * (4 / 3) * 4 * 19_090);
+    expect(ring.bytesToTarget.mean).toBeGreaterThan(5 * partial.bytesToTarget.mean);
   });
 });

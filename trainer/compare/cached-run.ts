@@ -12,7 +12,7 @@ import type { ScenarioComponents } from '../run/run-scenario.ts';
 import { dataPathsOf } from '../run/stored-run.ts';
 import { type ComparedRun, comparedRunSchema } from './compared-run.ts';
 import type { Contestant } from './contestants.ts';
-import type { Cell } from './measured-run.ts';
+import { type Cell, measuredRun } from './measured-run.ts';
 import type { PeerHosts } from './peer-hosts.ts';
 import type { RunQueue } from './run-queue.ts';
 
@@ -62,7 +62,7 @@ function findOrMake(
   key: string,
 ): Promise<CachedRun | null> {
   const { components, progress, queue, fresh } = context;
-  const { out, label, contestant } = request;
+  const { out, label } = request;
   const { manifest } = run;
   const cache = new RunCache(out, comparedRunSchema, { fresh, interrupt: components.interrupt, inTurn: queue.inTurn });
   const cell = { run, out, name: `seed-${manifest.seed}-${key.slice(0, KEY_CHARACTERS)}` };
@@ -74,7 +74,7 @@ function findOrMake(
     key: () => key,
     reuse: async (stored) => report(stored, 'cached'),
     async make(save) {
-      const made = await measure(context, contestant, cell);
+      const made = await measure(context, cell);
       if (made === null) return null;
       await save(made);
       return report(made, made.record.tookMs);
@@ -82,11 +82,7 @@ function findOrMake(
   });
 }
 
-async function measure(
-  { components, queue, hosts }: RunContext,
-  contestant: Contestant,
-  cell: Cell,
-): Promise<StoredRun<ComparedRun> | null> {
+async function measure({ components, queue, hosts }: RunContext, cell: Cell): Promise<StoredRun<ComparedRun> | null> {
   const { clock } = components;
   const fromMs = clock.nowMs();
   // Give the run its own signal, so that its listeners are released when it finishes.
@@ -95,7 +91,7 @@ async function measure(
   const count = (await hosts?.count(clock)) ?? null;
   const running =
     cell.run.simulation === null
-      ? contestant.run(surroundings, cell, count?.sentBy ?? null)
+      ? measuredRun(surroundings, cell, count?.sentBy ?? null)
       : queue.simulate(cell, interrupt.signal);
   const result = await running.finally(async () => {
     interrupt.abort();

@@ -1,9 +1,8 @@
 /** Finds what makes a comparison of the built-in trainer unfair or pointless. */
 
-import type { Doubt } from '../../runner/compare/comparison.ts';
+import { type Doubt, ONE_MACHINE } from '../../runner/compare/comparison.ts';
 import { baselineOf, costOf, type Row } from '../../runner/compare/rows.ts';
 import { formatBytes } from '../../src/support/format.ts';
-import { ONE_MACHINE } from './contestants.ts';
 import type { TrainerRun } from './trainer-run.ts';
 
 /** With a suitable learning rate, one machine rarely needs more samples than a swarm. This many times as many is suspect. */

@@ -1,7 +1,10 @@
 /** Resolves the scenario of each system in a comparison. */
 import { isDeepStrictEqual } from 'node:util';
+import { ONE_MACHINE } from '../../runner/compare/comparison.ts';
 import type { ComparedLink } from '../../runner/compare/links.ts';
+import { assignmentTexts, type ParameterValues } from '../../runner/compare/parameters.ts';
 import { machinesWith, type StepTime } from '../../runner/compare/step-times.ts';
+import { type Variant, variantName } from '../../runner/compare/variants.ts';
 import { type Coding, simulationSchema } from '../../src/config/simulation.ts';
 import { dependsOnSeed, openScenarioData } from '../resolver/data.ts';
 import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
@@ -9,10 +12,7 @@ import { withEpochsAsSamples } from '../resolver/epochs.ts';
 import { type IgnoredSettings, ignoredSettings } from '../resolver/ignored-settings.ts';
 import { parseOverride } from '../resolver/overrides.ts';
 import { type ScenarioOverrides, scenarioWithEpochs } from '../run/scenario-of.ts';
-import { type Contestant, ONE_MACHINE } from './contestants.ts';
-
-/** The start of an override for one system, as in `ako:exchange.partitions=8`. */
-export const SCOPE = /^(?:custom:)?([\w-]+):/;
+import type { Contestant } from './contestants.ts';
 
 export interface EntryConditions {
   readonly mode: 'simulated' | 'real' | 'hosts';
@@ -25,9 +25,14 @@ export interface EntryConditions {
 
 /** One system in one setting. */
 export interface Entry {
+  /** That of the contestant, with the values that it sweeps. */
+  readonly name: string;
   readonly contestant: Contestant;
+  readonly variant: Variant;
   /** With its overrides and the conditions, but not yet prepared by the contestant. */
   readonly scenario: Scenario;
+  /** Returns that scenario with other values. Throws CONFIG_INVALID. */
+  scenarioWith(tuned: ParameterValues): Promise<Scenario>;
   /** The assignments that apply only to this system, and have an effect. */
   readonly overrides: readonly string[];
   readonly ignored: readonly IgnoredSettings[];
@@ -61,8 +66,7 @@ export class ComparedScenario {
     source: ScenarioDefinition | string,
     { set = [], ...flags }: ScenarioOverrides,
   ): Promise<ComparedScenario> {
-    const read = (own: readonly string[]) =>
-      scenarioWithEpochs(source, { ...flags, set: [...overridesOf(set), ...own] });
+    const read = (own: readonly string[]) => scenarioWithEpochs(source, { ...flags, set: [...set, ...own] });
     const written = await read([]);
     // All seeds get the data of the first, so that they have one test set and one set of columns.
     const isSeeded = dependsOnSeed(written.data, await openScenarioData(written, process.cwd()));
@@ -79,29 +83,40 @@ export class ComparedScenario {
     return new ComparedScenario(await finish(written), written.limits.epochs, set, resolve);
   }
 
-  async entryOf(contestant: Contestant, conditions: EntryConditions, isDeferred: boolean): Promise<Entry> {
+  async entryOf(
+    contestant: Contestant,
+    variant: Variant,
+    conditions: EntryConditions,
+    isDeferred: boolean,
+  ): Promise<Entry> {
     const { name } = contestant;
-    const scoped = overridesOf(this.#set, name);
+    const scoped = assignmentTexts(variant.own);
     // Only `partial` has defaults that depend on the data.
-    const own = await this.#resolve([`exchange.strategy=${name === 'partial' ? name : 'adaptive'}`, ...scoped]);
+    const texts = [`exchange.strategy=${name === 'partial' ? name : 'adaptive'}`, ...scoped];
+    const own = await this.#resolve(texts);
+    const scenarioWith = async (tuned: ParameterValues) =>
+      underConditions(await this.#resolve([...texts, ...assignmentTexts(tuned)]), this.common, conditions);
     const scenario = underConditions(own, this.common, conditions);
     const prepared = await contestant.prepare(scenario, process.cwd());
     // One machine is expected to differ from the common settings.
-    const common =
-      name === ONE_MACHINE ? [] : overridesOf(this.#set).filter((text) => fieldOf(text) !== 'exchange.strategy');
+    const common = name === ONE_MACHINE ? [] : this.#set.filter((text) => fieldOf(text) !== 'exchange.strategy');
     const replaced = [...common, ...scoped].filter((text) => isReplaced(text, prepared, conditions)).map(fieldOf);
     const unsimulated = conditions.mode === 'simulated' ? prepared : { ...prepared, simulation: own.simulation };
     const found = ignoredSettings(unsimulated);
     const others = [...new Set(replaced)].filter((field) => !found.some((each) => covers(each, field)));
     const ignored = others.length === 0 ? found : [...found, { fields: others, reason: 'in this comparison' }];
     const overrides = scoped.filter((text) => !ignored.some((each) => covers(each, fieldOf(text))));
-    return { contestant, scenario, overrides, ignored, isDeferred };
+    return {
+      name: variantName(name, variant),
+      contestant,
+      variant,
+      scenario,
+      scenarioWith,
+      overrides,
+      ignored,
+      isDeferred,
+    };
   }
-}
-
-/** Returns the assignments for one system without their scope, or else the common ones. */
-function overridesOf(set: readonly string[], system?: string): string[] {
-  return set.filter((text) => SCOPE.exec(text)?.[1] === system).map((text) => text.replace(SCOPE, ''));
 }
 
 /** Returns the field that an assignment sets. */

@@ -1,13 +1,15 @@
-import type { MeasuredSystem, Review, TrialPlan } from '../../runner/compare/comparison.ts';
+import { type MeasuredSystem, ONE_MACHINE, type Review, type TrialPlan } from '../../runner/compare/comparison.ts';
+import { parameterName } from '../../runner/compare/parameters.ts';
 import { costOf, type Row, rowsOf } from '../../runner/compare/rows.ts';
 import { type Estimate, trimmedMean } from '../../runner/compare/trimmed-mean.ts';
 import { CODING_TEXTS } from '../../runner/results/summary/simulation-lines.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
+import { assign } from '../../src/config/overrides.ts';
 import { formatList } from '../../src/support/format.ts';
 import { ignoredText } from '../resolver/ignored-settings.ts';
-import { ONE_MACHINE } from './contestants.ts';
 import { baselineDoubts, oversizeDoubts, oversizeTexts } from './doubts.ts';
 import { type Entry, fieldOf } from './entries.ts';
+import { RATE } from './strategy-ranges.ts';
 import type { TrainerRun } from './trainer-run.ts';
 
 export interface Conditions {
@@ -66,6 +68,8 @@ export interface ReviewInit {
   readonly target: LoggedTarget;
   /** The names of the systems whose learning rates are tuned. */
   readonly tuned: ReadonlySet<string>;
+  /** By strategy, the paths of the parameters that `--tune` has left alone, because they have no range. */
+  readonly untuned: ReadonlyMap<string, readonly string[]>;
   /** See `SystemResult`. */
   readonly settings: ReadonlyMap<string, SystemSettings>;
 }
@@ -74,10 +78,11 @@ export function reviewOf(measured: readonly MeasuredSystem<TrainerRun>[], init: 
   const rows = rowsOf({ ...init, systems: measured });
   const systems = measured.map((system) => resultOf(rows.find((row) => row.system === system)!, init));
   const json = { ...init.conditions, seeds: Math.max(...systems.map(({ runs }) => runs)), systems };
-  const entries = init.entries.filter(({ contestant }) => measured.some(({ name }) => name === contestant.name));
-  const own = entries.find(({ contestant }) => contestant.name === ONE_MACHINE)?.overrides ?? [];
-  const isSet = own.some((text) => fieldOf(text) === 'training.learningRate');
-  const doubts = [...oversizeDoubts(rows), ...baselineDoubts(rows, { isTuned: init.tuned.has(ONE_MACHINE), isSet })];
+  const entries = init.entries.filter((entry) => measured.some(({ name }) => name === entry.name));
+  const alone = entries.filter(({ contestant }) => contestant.name === ONE_MACHINE);
+  const isSet = alone.some(({ variant }) => RATE in variant.own);
+  const isTuned = measured.some(({ name, isBaseline }) => isBaseline && init.tuned.has(name));
+  const doubts = [...oversizeDoubts(rows), ...baselineDoubts(rows, { isTuned, isSet })];
   const oversized = doubts.length > 0 ? [] : oversizeTexts(rows).map((text) => `The score is met, but ${text}.`);
   return {
     doubts,
@@ -92,7 +97,10 @@ function resultOf(
   { tuned, settings }: ReviewInit,
 ): SystemResult {
   const mean = (estimate: Estimate | null): Mean | null => estimate && { mean: estimate.mean };
-  const given = settings.get(name)!;
+  const given = Object.entries(results[0]!.run.tuned ?? {}).reduce(
+    (changed, [path, value]) => assign(changed, path.split('.'), value),
+    settings.get(name)!,
+  );
   const learningRate = results[0]!.run.learningRate!;
   return {
     name,
@@ -113,14 +121,16 @@ function ignoredWarnings(entries: readonly Entry[]): string[] {
   const texts = new Set(entries.flatMap(({ ignored }) => ignored.map(ignoredText)));
   return [...texts].map((text) => {
     const systems = entries.filter(({ ignored }) => ignored.map(ignoredText).includes(text));
-    return `With ${formatList(systems.map(({ contestant }) => contestant.name))}: ${text} (SETTINGS_IGNORED).`;
+    return `With ${formatList([...new Set(systems.map(({ contestant }) => contestant.name))])}: ${text} (SETTINGS_IGNORED).`;
   });
 }
 
-function notesOn(rows: readonly Row<TrainerRun>[], { conditions, entries, tuned }: ReviewInit): string[] {
-  const notes = entries.flatMap(({ contestant, overrides }) =>
-    overrides.length > 0 ? `The settings of ${contestant.name} are ${formatList(overrides)}.` : [],
-  );
+function notesOn(rows: readonly Row<TrainerRun>[], { conditions, entries, tuned, untuned }: ReviewInit): string[] {
+  const settings = entries.flatMap(({ contestant, variant, overrides }) => {
+    const fixed = overrides.filter((text) => !(fieldOf(text) in variant.swept));
+    return fixed.length > 0 ? `The settings of ${contestant.name} are ${formatList(fixed)}.` : [];
+  });
+  const notes = [...new Set(settings)];
   // A swarm has one rate for all of its replicas.
   const rates = rows
     .filter(({ system }) => tuned.has(system.name))
@@ -128,10 +138,17 @@ function notesOn(rows: readonly Row<TrainerRun>[], { conditions, entries, tuned 
       ({ name, system, results }) => `${results[0]!.run.learningRate} for ${system.isBaseline ? name : system.name}`,
     );
   if (rates.length > 0) notes.push(`These learning rates were tuned: ${formatList([...new Set(rates)])}.`);
-  if (entries.some(({ contestant }) => contestant.name === 'hivemind' && !tuned.has('hivemind')))
-    notes.push('hivemind divides its learning rate by the square root of the number of peers.');
-  if (entries.some(({ contestant }) => !tuned.has(contestant.name) && contestant.name !== ONE_MACHINE))
+  if (
+    entries.some(
+      ({ name, contestant, variant }) =>
+        !tuned.has(name) && !(RATE in variant.swept) && contestant.name !== ONE_MACHINE,
+    )
+  )
     notes.push("The swarms' learning rates were not tuned; --tune gives each strategy its own.");
+  for (const [name, paths] of untuned)
+    notes.push(
+      `${name} names no range for ${formatList(paths.map(parameterName))}; to tune one, pass --set ${name}:${paths[0]}=LOW..HIGH.`,
+    );
   const coding = entries[0]?.scenario.simulation.coding;
   if (conditions.mode === 'simulated' && coding) notes.push(`Coding time was ${CODING_TEXTS[coding]}.`);
   return notes;

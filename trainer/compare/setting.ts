@@ -1,6 +1,7 @@
 import { join } from 'node:path';
-import type { Setting, System, TrialPlan } from '../../runner/compare/comparison.ts';
-import type { RunTasks } from '../../runner/compare/tasks.ts';
+import { ONE_MACHINE, type Setting, type System, type TrialPlan } from '../../runner/compare/comparison.ts';
+import { inSequence, type RunTasks } from '../../runner/compare/tasks.ts';
+import { cornersOf, withRanges } from '../../runner/compare/variants.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { metrics } from '../../src/config/metrics.ts';
 import { withoutSource } from '../../src/methods/method-code.ts';
@@ -10,14 +11,14 @@ import type { Scenario } from '../resolver/define-scenario.ts';
 import { requireTarget } from '../resolver/task.ts';
 import type { PreparedRun } from '../run/prepared-run.ts';
 import { prepareQuietly, type RunContext } from './cached-run.ts';
-import { ONE_MACHINE } from './contestants.ts';
-import { type ComparedScenario, type Entry, type EntryConditions, fieldOf } from './entries.ts';
+import type { ComparedScenario, Entry, EntryConditions } from './entries.ts';
 import type { SystemSettings } from './review.ts';
 import { reviewOf, type TrainerResults } from './review.ts';
+import { exchangeBounds, exchangeRanges, RATE, rateRanges, unrangedParameters } from './strategy-ranges.ts';
 import type { TrainerRun } from './trainer-run.ts';
 import { TrainerRunner } from './trainer-runner.ts';
 
-/** The most seeds on which a learning rate is tuned. */
+/** The most seeds on which the learning rate of one machine is tuned by default. */
 const TUNING_SEEDS = 3;
 
 export interface TrainerSettingInit {
@@ -31,8 +32,9 @@ export interface TrainerSettingInit {
   readonly hasPeers: boolean;
   /** Whether the comparison has other settings, so that a run's label has to name its own. */
   readonly isSweep: boolean;
-  /** Whether to tune every system's learning rate, or none. By default, only that of one machine is tuned. */
+  /** Whether to tune every system's own parameters, or none. By default, only the learning rate of one machine is tuned. */
   readonly tune: boolean | undefined;
+  readonly trials: number;
   readonly runTasks: RunTasks;
 }
 
@@ -40,7 +42,7 @@ export async function trainerSetting(
   context: RunContext,
   init: TrainerSettingInit,
 ): Promise<Setting<TrainerRun, TrainerResults>> {
-  const { compared, entries, plan, tune, runTasks } = init;
+  const { compared, entries, plan, tune, trials, runTasks } = init;
   const { common, samplesPerEpoch } = compared;
   const { link, step, mode } = init.conditions;
   const run = await prepareQuietly(common, context.working);
@@ -48,21 +50,38 @@ export async function trainerSetting(
   const target: LoggedTarget = { metric, value, better: metrics[metric] };
   const lengthUnit = samplesPerEpoch === null ? 'samples' : 'epochs';
   const tuned = new Set<string>();
-  const systemOf = ({ contestant, scenario, overrides, isDeferred }: Entry): System<TrainerRun> => {
-    const { name } = contestant;
-    const isBaseline = name === ONE_MACHINE;
-    const hasOwnRate = overrides.some((text) => fieldOf(text) === 'training.learningRate');
-    if ((tune ?? isBaseline) && !hasOwnRate) tuned.add(name);
+  const untuned = new Map<string, string[]>();
+  const systemOf = async (entry: Entry): Promise<System<TrainerRun>> => {
+    const { name, contestant, variant, scenario, scenarioWith, isDeferred } = entry;
+    const isBaseline = contestant.name === ONE_MACHINE;
+    const prepare = async (values: Scenario) => contestant.prepare(values, context.working);
+    const hasRanges = Object.keys(variant.ranges).length > 0;
+    for (const corner of hasRanges ? cornersOf(variant) : [])
+      await prepareQuietly(await scenarioWith(corner).then(prepare), context.working);
+    const prepared = await prepare(scenario);
+    const tunesRate = tune ?? isBaseline;
+    const own = { ...(tunesRate && rateRanges(prepared)), ...(tune && exchangeRanges(prepared)) };
+    const hasDefaultTuning = tunesRate && !tune && !hasRanges && !(RATE in variant.own);
+    const { ranges } = withRanges(variant, hasDefaultTuning ? {} : own, exchangeBounds(prepared));
+    if (hasDefaultTuning || RATE in ranges) tuned.add(name);
+    const open = tune
+      ? unrangedParameters(prepared).filter((path) => !(path in ranges || path in variant.parameters))
+      : [];
+    if (open.length > 0) untuned.set(contestant.name, open);
     // The runs of one machine serve all swarm sizes and links.
     const shape = [...(isBaseline ? [] : [`${common.peers}peers`, link?.name]), step?.name];
-    const out = join(init.folder, [common.name, ...shape, mode === 'hosts' && mode].filter(Boolean).join('-'), name);
+    const out = join(
+      init.folder,
+      [common.name, ...shape, mode === 'hosts' && mode].filter(Boolean).join('-'),
+      contestant.name,
+    );
     const prefix = init.isSweep ? [common.name, ...shape].filter(Boolean).join('-') : null;
-    // One machine is tuned on the compared seeds, which favors it. A swarm is tuned on others.
+    // The compared seeds favor one machine.
     const seeds = Array.from(
       { length: Math.min(TUNING_SEEDS, plan.seeds ?? TUNING_SEEDS) },
-      (_, index) => (common.seed + index + (isBaseline ? 0 : 2 ** 31)) % 2 ** 32,
+      (_, index) => (common.seed + index) % 2 ** 32,
     );
-    const tuning = tuned.has(name) ? { seeds, lengths: plan.lengths, runTasks } : null;
+    const tuning = hasDefaultTuning ? { seeds, lengths: plan.lengths, runTasks } : null;
     const shared = {
       contestant,
       out,
@@ -71,19 +90,32 @@ export async function trainerSetting(
       lengthUnit,
       limitPerLength: samplesPerEpoch ?? 1,
       tuning,
+      space: { ranges, trials },
     } as const;
-    const variants = isBaseline ? singleReplicas(name, scenario, run.manifest) : [{ name, scenario }];
+    const runners = (
+      isBaseline ? singleReplicas(name, scenario, run.manifest) : [{ name, adapt: (same: Scenario) => same }]
+    ).map(
+      ({ name, adapt }) =>
+        new TrainerRunner(context, {
+          ...shared,
+          name,
+          scenario: adapt(scenario),
+          scenarioWith: (values) => scenarioWith(values).then(adapt),
+        }),
+    );
     return {
       name,
       isBaseline,
       isDeferred,
       point: {
-        series: name,
+        series: contestant.name,
         peers: isBaseline ? 1 : scenario.peers,
         linkMbits: isBaseline ? null : (link?.mbits ?? null),
         stepMs: step?.ms ?? null,
       },
-      runners: variants.map((variant) => new TrainerRunner(context, { ...shared, ...variant })),
+      parameters: variant.parameters,
+      swept: variant.swept,
+      runners,
     };
   };
   const peers = init.hasPeers && `${common.peers} ${common.peers === 1 ? 'peer' : 'peers'}`;
@@ -95,9 +127,9 @@ export async function trainerSetting(
     step: step?.name ?? null,
   };
   const settings = new Map<string, SystemSettings>();
-  for (const { contestant, scenario } of entries)
+  for (const { name, contestant, scenario } of entries)
     settings.set(
-      contestant.name,
+      name,
       settingsOf(await prepareQuietly(await contestant.prepare(scenario, context.working), context.working)),
     );
   return {
@@ -109,8 +141,8 @@ export async function trainerSetting(
     unit: 'samples',
     lengthUnit,
     firstSeed: common.seed,
-    systems: entries.map(systemOf),
-    review: (measured) => reviewOf(measured, { conditions, entries, plan, target, tuned, settings }),
+    systems: await inSequence(entries, systemOf),
+    review: (measured) => reviewOf(measured, { conditions, entries, plan, target, tuned, untuned, settings }),
   };
 }
 
@@ -120,18 +152,28 @@ function settingsOf({ manifest, simulation }: PreparedRun): SystemSettings {
   return { ...settings, model: manifest.model.name, ...(simulation && { simulation }) };
 }
 
-/** Returns one scenario for each kind of replica, in which every peer has that kind. */
-function singleReplicas(name: string, scenario: Scenario, { model }: Manifest): { name: string; scenario: Scenario }[] {
-  const enabled = scenario.compression.enabled || scenario.compression.goal !== undefined;
-  const byKind = new Map<string, Scenario>();
-  for (let shard = 0; shard < scenario.peers; shard++) {
-    const fields = Object.entries(scenario.compression).map(([field, value]) => [
-      field,
-      Array.isArray(value) ? value[shard % value.length] : value,
-    ]);
-    const compression = { ...Object.fromEntries(fields), enabled };
-    const kind = describeBudget(budgetOf({ compression, model }, shard)) ?? 'dense';
-    if (!byKind.has(kind)) byKind.set(kind, { ...scenario, compression });
-  }
-  return [...byKind].map(([kind, each]) => ({ name: byKind.size > 1 ? `${name} (${kind})` : name, scenario: each }));
+interface SingleReplica {
+  readonly name: string;
+  /** Gives every peer of a scenario that kind of replica. */
+  adapt(scenario: Scenario): Scenario;
+}
+
+/** Returns each kind of replica that a scenario has. */
+function singleReplicas(name: string, scenario: Scenario, { model }: Manifest): SingleReplica[] {
+  const shards = Array.from({ length: scenario.peers }, (_, shard) => shard);
+  const kindOf = (shard: number) =>
+    describeBudget(budgetOf({ compression: compressionOf(scenario, shard), model }, shard)) ?? 'dense';
+  const byKind = Map.groupBy(shards, kindOf);
+  return [...byKind].map(([kind, [shard]]) => ({
+    name: byKind.size > 1 ? `${name} (${kind})` : name,
+    adapt: (each) => ({ ...each, compression: compressionOf(each, shard!) }),
+  }));
+}
+
+function compressionOf({ compression }: Scenario, shard: number): Scenario['compression'] {
+  const fields = Object.entries(compression).map(([field, value]) => [
+    field,
+    Array.isArray(value) ? value[shard % value.length] : value,
+  ]);
+  return { ...Object.fromEntries(fields), enabled: compression.enabled || compression.goal !== undefined };
 }

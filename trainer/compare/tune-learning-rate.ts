@@ -1,6 +1,10 @@
-/** Finds the learning rate with which the shortest complete run meets the target. */
+/**
+ * Finds the learning rate of one machine in a comparison without `--tune`. Unlike the tuner in `runner/compare`, it has no fixed
+ * number of trials, and checks its result on several seeds.
+ */
 import type { RunTasks } from '../../runner/compare/tasks.ts';
 import { sum } from '../../runner/results/report/over-peers.ts';
+import { MAX_RATE } from './strategy-ranges.ts';
 
 /** The runs that a search usually takes. It only serves the estimate of the remaining time. */
 export const TUNING_RUNS = 8;
@@ -10,8 +14,6 @@ const DOUBLING = 2;
 /** Far from the given rate, all neighbors may be equally bad, so these are tried if no near one meets the target. */
 const DISTANT_EXPONENTS = [-18, -12, -6, 6];
 const MAX_EXPONENT = 24;
-/** The highest rate that a manifest accepts. */
-const MAX_RATE = 100;
 /** The first step to a shorter run, in places of the lengths. Later steps double. */
 const FIRST_STRIDE = 2;
 

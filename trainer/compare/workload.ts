@@ -1,23 +1,38 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { strategies } from '../../peer/strategies/registry.ts';
-import type { ComparedWorkload, GridOptions, TrialPlan } from '../../runner/compare/comparison.ts';
+import {
+  type Assignment,
+  commonTexts,
+  isFixed,
+  parseAssignments,
+  requireSystems,
+} from '../../runner/compare/assignments.ts';
+import {
+  type ComparedWorkload,
+  type GridOptions,
+  ONE_MACHINE,
+  type TrialPlan,
+} from '../../runner/compare/comparison.ts';
 import { ascending, orDefault } from '../../runner/compare/grid.ts';
 import { parseLinks } from '../../runner/compare/links.ts';
 import { DEFAULT_MINUTES } from '../../runner/compare/more-seeds.ts';
 import { parseSteps } from '../../runner/compare/step-times.ts';
 import { concurrently, inSequence } from '../../runner/compare/tasks.ts';
 import { MIN_RUNS_TO_TRIM } from '../../runner/compare/trimmed-mean.ts';
+import { DEFAULT_TRIALS } from '../../runner/compare/tuning/tune.ts';
+import { variantsOf } from '../../runner/compare/variants.ts';
 import type { Coding } from '../../src/config/simulation.ts';
 import { configError } from '../../src/support/errors.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
+import { parseOverride } from '../resolver/overrides.ts';
+import { scenarioSchema } from '../resolver/schema.ts';
 import type { ScenarioComponents } from '../run/run-scenario.ts';
 import type { ScenarioOverrides } from '../run/scenario-of.ts';
 import { prepareQuietly } from './cached-run.ts';
-import { type Contestant, externalContestant, ONE_MACHINE, strategyContestants } from './contestants.ts';
-import { ComparedScenario, SCOPE } from './entries.ts';
-import { type ExternalName, externals, requireExternals } from './external/external-run.ts';
+import { type Contestant, strategyContestants } from './contestants.ts';
+import { ComparedScenario } from './entries.ts';
 import { PeerHosts } from './peer-hosts.ts';
 import type { TrainerResults } from './review.ts';
 import { defaultJobs, RunQueue } from './run-queue.ts';
@@ -28,10 +43,9 @@ import type { TrainerRun } from './trainer-run.ts';
 const exchangingStrategies = [...strategies].filter(([, { isIsolated }]) => !isIsolated).map(([name]) => name);
 
 /** See `CompareOptions`. */
-export interface TrainerCompareOptions extends GridOptions, Pick<ScenarioOverrides, 'backend' | 'set'> {
+export interface TrainerCompareOptions extends GridOptions, Pick<ScenarioOverrides, 'backend'> {
   readonly peers?: readonly number[] | undefined;
   readonly coding?: Coding | undefined;
-  readonly tune?: boolean | undefined;
   readonly jobs?: number | undefined;
 }
 
@@ -46,18 +60,24 @@ export async function trainerWorkload(
   sources: readonly (ScenarioDefinition | string)[],
   options: TrainerCompareOptions,
 ): Promise<TrainerComparison> {
-  const { mode = 'simulated', seeds = null, tune, coding, fresh = false, out = 'runs', seed, backend, set } = options;
+  const { mode = 'simulated', seeds = null, tune, coding, fresh = false, out = 'runs', seed, backend } = options;
+  const { trials = DEFAULT_TRIALS } = options;
   const links = orDefault([...new Set(options.links)].flatMap(parseLinks));
   const steps = orDefault([...new Set(options.steps)].flatMap(parseSteps));
   requireMode({ ...options, mode });
   if (sources.length === 0) throw configError('scenarios', 'the list is empty', 'pass at least one scenario');
-  const overrides = { seed, backend, set, mode: mode === 'simulated' ? mode : 'real' };
+  const assignments = parseAssignments({ schema: scenarioSchema, parse: parseOverride }, options.set);
+  const overrides = { seed, backend, set: commonTexts(assignments), mode: mode === 'simulated' ? mode : 'real' };
   const scenarios: ComparedScenario[] = [];
   for (const source of sources)
     for (const peers of orDefault(ascending(options.peers)))
       scenarios.push(await ComparedScenario.open(source, { ...overrides, peers: peers ?? undefined }));
   const commons = scenarios.map(({ common }) => common);
   const contestants = contestantsOf(options, commons);
+  requireTakers(assignments, contestants);
+  const systems = contestants.flatMap((contestant) =>
+    variantsOf(assignments, contestant.name, contestant.takes).map((variant) => ({ contestant, variant })),
+  );
   const folder = join(out, `compare-${[...new Set(commons.map(({ name }) => name))].join('-')}`);
   const grid = scenarios.flatMap((compared) =>
     links.flatMap((link) =>
@@ -82,7 +102,7 @@ export async function trainerWorkload(
     folder,
     plan,
     peers: Math.max(...commons.map(({ peers }) => peers)),
-    systems: grid.length * contestants.length,
+    systems: grid.length * systems.length,
     ...(mode === 'simulated' && { jobs }),
     async *settings(progress, failed) {
       const interrupt = AbortSignal.any([components.interrupt, failed]);
@@ -98,11 +118,19 @@ export async function trainerWorkload(
       };
       // A failure in one search reaches the others through `failed`.
       const runTasks = mode === 'simulated' ? concurrently(new AbortController()) : inSequence;
-      const shared = { plan, folder, tune, runTasks, hasPeers: options.peers !== undefined, isSweep: grid.length > 1 };
+      const shared = {
+        plan,
+        folder,
+        tune,
+        trials,
+        runTasks,
+        hasPeers: options.peers !== undefined,
+        isSweep: grid.length > 1,
+      };
       for (const { compared, conditions } of grid) {
         const first = options.strategies === undefined ? [ONE_MACHINE, swarmStrategyOf(compared.common)] : null;
-        const entries = await inSequence(contestants, (contestant) =>
-          compared.entryOf(contestant, conditions, first?.includes(contestant.name) === false),
+        const entries = await inSequence(systems, ({ contestant, variant }) =>
+          compared.entryOf(contestant, variant, conditions, first?.includes(contestant.name) === false),
         );
         const most = Math.max(...entries.map(({ scenario }) => scenario.peers));
         const hosts = mode === 'hosts' ? await PeerHosts.start(most, conditions.link) : null;
@@ -122,7 +150,7 @@ function swarmStrategyOf({ exchange: { strategy } }: Scenario): string {
   return strategy === 'none' ? 'adaptive' : strategy;
 }
 
-function requireMode({ mode, links = [], steps = [], external = [], coding, jobs }: TrainerCompareOptions): void {
+function requireMode({ mode, links = [], steps = [], coding, jobs }: TrainerCompareOptions): void {
   if (links.length > 0 && mode === 'real')
     throw configError(
       '--links',
@@ -135,8 +163,6 @@ function requireMode({ mode, links = [], steps = [], external = [], coding, jobs
     throw configError('--coding', 'applies only to a simulation', 'use --mode simulated');
   if (jobs !== undefined && mode !== 'simulated')
     throw configError('--jobs', 'real runs would slow each other down', 'use --mode simulated');
-  if (external.length > 0 && mode === 'simulated')
-    throw configError('--external', 'Python baselines cannot be simulated', 'use --mode real or hosts');
 }
 
 function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scenario[]): Contestant[] {
@@ -145,23 +171,18 @@ function contestantsOf(options: TrainerCompareOptions, scenarios: readonly Scena
     ...scenarios.map(({ exchange }) => exchange.strategy).filter((name) => !strategies.has(name)),
     ...exchangingStrategies,
   ];
-  const own = [...new Set(names)].map((name) => lookUpRegistered(strategyContestants(), name, '--strategies'));
-  const external = [...new Set(options.external)] as ExternalName[];
-  for (const name of external) lookUpRegistered(new Map(Object.entries(externals)), name, '--external');
-  const twice = external.find((name) => names.includes(name));
-  if (twice !== undefined) throw configError('--external', `a strategy is also named ${twice}`, 'rename that strategy');
-  requireExternals(external);
-  for (const text of options.set ?? []) {
-    const system = SCOPE.exec(text)?.[1];
-    if (system === undefined) continue;
-    if (![...names, ...external].includes(system))
-      throw configError(
-        '--set',
-        `${system} is not among the compared systems`,
-        'correct its name, or add it to --strategies',
-      );
-    if (/^(target\.|(data\.)?seed=)/.test(text.replace(SCOPE, '')))
-      throw configError('--set', 'all systems need the same target and seeds', `remove ${system}:`);
+  return [...new Set(names)].map((name) => lookUpRegistered(strategyContestants(), name, '--strategies'));
+}
+
+/** A single value that a system has no use for only gets a warning. */
+function requireTakers(assignments: readonly Assignment[], contestants: readonly Contestant[]): void {
+  requireSystems(
+    assignments,
+    contestants.map(({ name }) => name),
+  );
+  for (const { system, path } of assignments.filter((each) => !isFixed(each))) {
+    if (contestants.some(({ name, takes }) => (system ?? name) === name && takes(path))) continue;
+    const problem = system === null ? 'no system takes it' : `${system} does not take it`;
+    throw configError(path, problem, 'vary it for a strategy that has this setting');
   }
-  return [...own, ...external.map(externalContestant)];
 }

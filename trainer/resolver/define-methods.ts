@@ -34,6 +34,11 @@ const range = z.strictObject({
   min: z.number().optional(),
   max: z.number().optional(),
   isInteger: z.boolean().optional(),
+  tune: z
+    .tuple([z.number(), z.number()])
+    .refine(([low, high]) => low < high)
+    .optional()
+    .meta({ description: 'two numbers, the smaller one first' }),
 });
 const common = {
   name: z

@@ -4,7 +4,7 @@ import type { ParameterRanges, ParameterValue, ParameterValues } from '../parame
 import { middleOf, placeAt, spacedValues, valueAt } from './scale.ts';
 
 /** A step of 1 leads from the middle of a range to one of its ends. */
-const STEPS = { first: 1, smallest: 1 / 64, largest: 2 };
+const STEPS = { first: 1, smallest: 1 / 64, largest: 8 };
 
 /** How a trial has done against the best one before it. */
 export type Outcome = 'better' | 'worse' | 'same';
@@ -60,7 +60,8 @@ class CoordinateSearch {
       for (const [index, coordinate] of this.#coordinates.entries()) {
         // The first pass keeps one trial for each later parameter.
         const kept = isFirstPass ? Math.min(this.#coordinates.length - 1 - index, this.#trialsLeft - 1) : 0;
-        if (isOpen(coordinate)) await this.#visit(coordinate, Math.max(0, kept));
+        const mayWait = isFlat(coordinate) && this.#coordinates.some((each) => isOpen(each) && !isFlat(each));
+        if (isOpen(coordinate) && !mayWait) await this.#visit(coordinate, Math.max(0, kept));
       }
     }
     // Whole numbers and choices may leave no neighbor to try.

@@ -45,9 +45,12 @@ export function tuningWarnings(tuning: NamedTuning): string[] {
 
 /** Returns the ends of each range that the trials have gone beyond. */
 export function widenedRanges(tuning: Tuning): Record<string, [low: number, high: number]> {
-  const widened = spansOf(tuning).filter(({ range, from, to }) => from < range.low || to > range.high);
+  const widened = spansOf(tuning).filter(({ range, from, to }) => from < valueAt(range, -1) || to > valueAt(range, 1));
   return Object.fromEntries(
-    widened.map(({ path, range, from, to }) => [path, [Math.min(from, range.low), Math.max(to, range.high)]]),
+    widened.map(({ path, range, from, to }) => [
+      path,
+      [Math.min(from, valueAt(range, -1)), Math.max(to, valueAt(range, 1))],
+    ]),
   );
 }
 

@@ -4,6 +4,8 @@ import type { ParameterValue } from '../parameters.ts';
 
 /** Values are rounded to this many digits of the range's width, so that users can read and type them. */
 const DIGITS = 3;
+/** An end of a range is used as it is, unless it has more digits than someone would write. */
+const MAX_WRITTEN_DIGITS = 10;
 
 export function valueAt(range: NumberRange, place: number): number {
   const { low, high, scale = 'log', isWhole } = range;
@@ -16,7 +18,9 @@ export function valueAt(range: NumberRange, place: number): number {
   }
   const width = scale === 'log' ? Math.min(exact, high - low) : high - low;
   const decimals = Math.min(100, Math.max(0, DIGITS - 1 - Math.floor(Math.log10(width))));
-  const rounded = Math.abs(place) === 1 ? [low, high][share]! : Number(exact.toFixed(decimals));
+  const end = [low, high][share];
+  const isWritten = end !== undefined && Number(end.toPrecision(MAX_WRITTEN_DIGITS)) === end;
+  const rounded = isWritten ? end : Number(exact.toFixed(decimals));
   return Math.min(max, Math.max(min, rounded)) + 0;
 }
 

@@ -57,7 +57,7 @@ export async function tune(init: TuningInit): Promise<Tuning> {
       const raced = best && (await race(track, best));
       const counted = raced ? runs : await runAlone(train, init);
       const standing = standingOf(counted.map((run) => lapOf(run, target)));
-      const outcome = raced ?? (Number.isFinite(standing.lap.shortfall) ? 'better' : 'worse');
+      const outcome = raced ?? (Number.isFinite(standing.lap.shortfall) ? 'better' : 'same');
       if (outcome === 'better') leaders.push(standing);
       record(standing, null);
       return outcome;
@@ -70,7 +70,16 @@ export async function tune(init: TuningInit): Promise<Tuning> {
   };
   const { best, withoutEffect } = await coordinateSearch(space.ranges, space.trials, contest);
   if (errors.length === trials.length) throw errors[0];
-  return { ranges: space.ranges, seed, trials, best, withoutEffect, length: leaders.at(-1)?.length ?? null };
+  const leader = leaders.at(-1);
+  // Trials without a score say nothing about a parameter's effect.
+  return {
+    ranges: space.ranges,
+    seed,
+    trials,
+    best,
+    withoutEffect: leader ? withoutEffect : [],
+    length: leader?.length ?? null,
+  };
 }
 
 /** Measures a trial that has no other to race against. */

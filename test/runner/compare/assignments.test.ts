@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import * as z from 'zod';
 import { parseAssignments } from '../../../runner/compare/assignments.ts';
-import { variantsOf } from '../../../runner/compare/variants.ts';
+import { variantsOf, withRanges } from '../../../runner/compare/variants.ts';
 import { parseAssignment } from '../../../src/config/overrides.ts';
 
 const schema = z.object({
@@ -52,7 +52,9 @@ test.each([
 
 test("lists combine, and a system's own assignment replaces a common one and its strategy's range", () => {
   const own = { rate: { low: 1, high: 2 }, momentum: { low: 0.5, high: 0.9 } };
-  const variants = variantsOf(parsed('a:rate=3', 'rate=1..9', 'rank=1,2', 'word=x,y', 'b:rank=4'), 'a', own, true);
+  const variants = variantsOf(parsed('a:rate=3', 'rate=1..9', 'rank=1,2', 'word=x,y', 'b:rank=4'), 'a', () => true).map(
+    (variant) => withRanges(variant, own, own),
+  );
   expect(variants.map(({ swept }) => Object.values(swept).join(''))).toEqual(['1x', '1y', '2x', '2y']);
   expect([variants[0]!.parameters, variants[0]!.ranges]).toEqual([
     { rate: 3, rank: 1, word: 'x' },

@@ -25,6 +25,7 @@ test('the result has the keys that programs read, and counts misses', () => {
       entries: [],
       target: TARGET,
       tuned: new Set(),
+      untuned: new Map(),
       settings,
     }).json,
   ).toEqual({
@@ -81,7 +82,8 @@ test.each([
       plan: planOf(),
       entries: [],
       target: TARGET,
-      tuned: new Set(isTuned ? ['one-machine'] : []),
+      tuned: new Set(isTuned ? ['one machine'] : []),
+      untuned: new Map(),
       settings,
     },
   });
