@@ -1,6 +1,5 @@
-/** The pages that have a marked block for each benchmark. */
+/** The page with the marked blocks. */
 export const MANUAL_PAGE = 'docs/reference/benchmarks.md';
-export const DETAILS_PAGE = 'benchmarks/README.md';
 
 /** The paths of the data sets. Peers download a data set that has no path. */
 export interface Datasets {
@@ -23,10 +22,9 @@ export interface BenchmarkOptions {
 }
 
 export interface Benchmark {
-  /** The name of the marked block that receives the results. */
   readonly name: string;
-  /** The page with that block. Defaults to `MANUAL_PAGE`. With null, the results are only printed. */
-  readonly page?: string | null;
+  /** Whether the manual has a block with its name, which receives the results. Otherwise they are only printed. */
+  readonly isPublished?: boolean;
   /** Approximate duration on two cores. */
   readonly minutes: number;
   /** Whether it runs only if it is named. */

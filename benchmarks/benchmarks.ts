@@ -4,19 +4,19 @@ import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
 import { manyPeers } from './many-peers.ts';
-import { realClock } from './real-clock.ts';
+import { rivals } from './rivals.ts';
 import { scaling } from './scaling.ts';
+import { shapedLinks } from './shaped-links.ts';
 import { sidecarSpeed } from './sidecar-speed.ts';
 import { onLink } from './speed-up/on-link.ts';
 import { speedUp } from './speed-up/speed-up.ts';
 import { superlinear } from './superlinear.ts';
-import { timeToTarget } from './time-to-target.ts';
 import { unequal } from './unequal.ts';
 import { forwarding, swarmSize } from './uploads.ts';
 
 export const benchmarks: readonly Benchmark[] = [
-  timeToTarget,
-  realClock,
+  rivals,
+  shapedLinks,
   onLink,
   speedUp,
   superlinear,

@@ -47,7 +47,6 @@ export async function runDdpExample(python: string, ranksPerHost: number, flags:
 /** Measures the same DDP script with and without `join_ddp`, over a slow link. */
 export const ddpHosts: Benchmark = {
   name: 'ddp-hosts',
-  page: null,
   minutes: 5,
   isOptional: true,
   async run({ out, python, cachedOnly }) {

@@ -14,6 +14,7 @@ import { ALLOCATOR_SETTINGS } from './allocator.ts';
 import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { jsonLines, outputOf, readCachedOutput } from './commands.ts';
+import { delayOutgoing } from './delay-line.ts';
 
 const STEPS = 30;
 const MBITS = 10;
@@ -34,7 +35,6 @@ interface Result {
 /** Runs `examples/lora.py` on two homes behind NATs, and on loopback. */
 export const homes: Benchmark = {
   name: 'homes',
-  page: null,
   minutes: 5,
   async run(options) {
     const fileOf = (setting: Setting) => join(options.out, `${setting}.jsonl`);
@@ -108,24 +108,8 @@ async function betweenHomes(lab: Homes, key: Buffer, python: string): Promise<Pl
   await once(lab.hosts.spawn('public0', [process.execPath, ...execArgv, module, 'relay'], { env }).stdout!, 'data');
   lab.limit(MBITS);
   const hosts = ['home0', 'home1'];
-  for (const host of hosts) await delayOutgoing(lab, host, python);
+  for (const host of hosts) await delayOutgoing(lab.hosts, host, HOME_ADDRESS, python, DELAY_MS);
   const relays = [`${Homes.PUBLIC[0]}:${PORT}`];
   const invitation = formatInvitation({ key, digest: null, peers: 2, join: [], relays });
   return hosts.map((host) => ({ host, MURMUR_INVITE: invitation }));
-}
-
-/** Routes what a home sends through a delay line, and from there to its router. */
-async function delayOutgoing(lab: Homes, host: string, python: string): Promise<void> {
-  const line = lab.hosts.spawn(host, [python, 'benchmarks/delay_line.py', 'delay', String(DELAY_MS)]);
-  await once(line.stdout!, 'data');
-  lab.shell(
-    host,
-    `cd /proc/sys/net/ipv4
-    echo 1 | tee ip_forward conf/all/accept_local conf/delay/accept_local
-    echo 0 | tee conf/all/rp_filter conf/delay/rp_filter conf/eth0/rp_filter
-    ip link set delay up txqueuelen 5000
-    ip route add $(ip route show default) table 100
-    ip rule add iif delay table 100
-    ip route replace default dev delay src ${HOME_ADDRESS}`,
-  );
 }

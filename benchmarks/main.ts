@@ -34,14 +34,14 @@ const options = {
   workloads,
   cachedOnly: values.cached,
 };
-for (const { name, page = MANUAL_PAGE, minutes, isOptional, run } of benchmarks) {
+for (const { name, isPublished, minutes, isOptional, run } of benchmarks) {
   if (positionals.length > 0 ? !positionals.includes(name) : isOptional) continue;
   console.log(`\n${name}: about ${minutes} minutes on two cores if nothing is cached`);
   const out = resolve(join(values.out, name));
   await mkdir(out, { recursive: true });
   const markdown = await run({ ...options, out });
   console.log(`\n${markdown}`);
-  if (page !== null && markdown !== NOT_MEASURED) await fillBlock(page, name, markdown);
+  if (isPublished && markdown !== NOT_MEASURED) await fillBlock(MANUAL_PAGE, name, markdown);
 }
 
 function checkNames(noun: string, given: readonly string[], known: readonly string[]): void {

@@ -1,16 +1,13 @@
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
+import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, readCachedOutput } from './commands.ts';
-import { manyPeersPlot } from './many-peers-plot.ts';
 import { type ScalingResult, TITLES } from './scaling.ts';
 import { slowLinkCommand } from './speed-up/speed-up.ts';
 
-/** Measures the speed-up against the number of peers whose uplinks stay the same, and draws the manual's plot. */
+/** Measures the speed-up against the number of peers whose uplinks stay the same. */
 export const manyPeers: Benchmark = {
   name: 'many-peers',
-  page: DETAILS_PAGE,
   minutes: 70,
   isOptional: true,
   async run(options) {
@@ -19,7 +16,6 @@ export const manyPeers: Benchmark = {
     if (command !== null) await cacheOutput(file, command);
     const results = await readCachedOutput<ScalingResult>(file);
     if (results.length === 0) return NOT_MEASURED;
-    await writeFile('docs/many-peers.svg', manyPeersPlot(results.filter(({ workload }) => workload !== 'resnet')));
     return tableOf(results);
   },
 };

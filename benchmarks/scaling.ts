@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
+import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { cacheOutput, onAllCores, readCachedOutput } from './commands.ts';
 import { WORKLOAD_TITLES } from './speed-up/results.ts';
@@ -21,7 +21,6 @@ export interface ScalingResult {
 /** Measures the speed-up with two PyTorch peers, with larger models, and in longer runs. */
 export const scaling: Benchmark = {
   name: 'scaling',
-  page: DETAILS_PAGE,
   minutes: 25,
   isOptional: true,
   async run(options) {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { allowHeadroom, tuneGarbageCollection } from '../loop/process/garbage-collection.ts';
 import { startSidecarPool } from '../loop/process/sidecar-pool.ts';
 import type { ArrivedFrame } from '../peer/accumulator/update-frames.ts';
-import { type Benchmark, DETAILS_PAGE } from './benchmark.ts';
+import type { Benchmark } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { readCachedOutput } from './commands.ts';
 import { median } from './micro/report.ts';
@@ -26,7 +26,6 @@ type Result = Readonly<Record<'rate' | 'senders' | 'threads' | 'perSecond' | 'sp
 /** Measures how many parameters a sidecar streams per second, with recorded updates of other peers. */
 export const sidecarSpeed: Benchmark = {
   name: 'sidecar-speed',
-  page: DETAILS_PAGE,
   minutes: 13,
   async run({ out, cachedOnly }) {
     const file = join(out, 'replays.jsonl');

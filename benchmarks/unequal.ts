@@ -31,7 +31,6 @@ interface PeerResult {
 /** Measures PyTorch peers of unequal speed, with mixed shards and with classes split by peer. */
 export const unequal: Benchmark = {
   name: 'unequal',
-  page: null,
   minutes: 9,
   async run(options) {
     const tables = [await mixedTable(options), await classTable(options)];

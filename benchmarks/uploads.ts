@@ -12,7 +12,6 @@ const SWARM_LINK = { stepMs: 1_000, latencyMs: 10, uplinkMbits: 1 };
 /** Simulates eight homes without and with a relay. */
 export const forwarding: Benchmark = {
   name: 'forwarding',
-  page: null,
   minutes: 7,
   isOptional: true,
   async run({ cachedOnly }) {
@@ -31,7 +30,6 @@ export const forwarding: Benchmark = {
 /** Simulates ever larger swarms on the same slow uplink. */
 export const swarmSize: Benchmark = {
   name: 'swarm-size',
-  page: null,
   minutes: 8,
   isOptional: true,
   async run({ cachedOnly }) {

@@ -15,6 +15,7 @@ export interface LinkResult extends Pick<SpeedUp, 'workload'> {
 /** Measures how many times as fast as one machine four peers are, by the clock, on a link whose rate they do not know. */
 export const onLink: Benchmark = {
   name: 'on-link',
+  isPublished: true,
   minutes: 18,
   isOptional: true,
   async run(options) {

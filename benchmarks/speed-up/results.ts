@@ -14,8 +14,6 @@ export const SYSTEM_TITLES = {
   ddp: 'DDP',
   swarm: 'Murmuration',
   unchanged: 'unchanged script',
-  sparseloco: 'SparseLoCo',
-  diloco: 'DiLoCo',
 };
 /** One machine's shortest run. Below it, a speed-up is an extrapolation, so it counts as this much. */
 export const LEAST_SPEED_UP = 0.25;
@@ -33,37 +31,18 @@ export interface SpeedUp {
   readonly share_before_warning?: number;
 }
 
-/** The results of one system with one budget, with statistics over the IID workloads. */
+/** The results of one system with one budget, with their mean over the IID workloads. */
 export interface Series extends Pick<SpeedUp, 'system' | 'limit'> {
   readonly results: readonly SpeedUp[];
   readonly geometricMean: number;
-  readonly lowest: number;
-  readonly highest: number;
 }
 
-/** The swarm on all workloads, and all systems on those that the rivals have run. */
-export interface Comparisons {
-  readonly all: readonly Series[];
-  readonly withRivals: readonly Series[];
-}
-
-export function comparisonsOf(results: readonly SpeedUp[]): Comparisons {
-  const isRival = ({ system }: SpeedUp) => system === 'sparseloco' || system === 'diloco';
-  const shared = new Set(results.filter(isRival).map(({ workload }) => workload));
-  return {
-    all: seriesOf(results.filter((each) => !isRival(each))),
-    withRivals: seriesOf(results.filter(({ workload, system }) => shared.has(workload) && system !== 'unchanged')),
-  };
-}
-
-function seriesOf(all: readonly SpeedUp[]): Series[] {
+export function seriesOf(all: readonly SpeedUp[]): Series[] {
   const keyOf = ({ system, limit }: SpeedUp) => `${system} ${limit}`;
   return [...new Set(all.map(keyOf))].map((key) => {
     const results = all.filter((each) => keyOf(each) === key);
-    const speedUps = iidSpeedUps(results);
     const { system, limit = null } = results[0]!;
-    const geometricMean = geometricMeanOf(results);
-    return { system, limit, results, geometricMean, lowest: Math.min(...speedUps), highest: Math.max(...speedUps) };
+    return { system, limit, results, geometricMean: geometricMeanOf(results) };
   });
 }
 

@@ -19,22 +19,6 @@ export function speedUpTable(columns: readonly Series[]): string {
   ]);
 }
 
-/** Formats one row per series that has a budget. */
-export function rivalTable(series: readonly Series[]): string {
-  const rankOf = ({ system }: Series) => Object.keys(SYSTEM_TITLES).indexOf(system);
-  const rows = series
-    .filter(({ limit }) => limit !== null)
-    .sort((a, b) => b.limit! - a.limit! || rankOf(a) - rankOf(b));
-  return markdownTable([
-    ['system', ...rows[0]!.results.map(({ workload }) => WORKLOAD_TITLES[workload]), 'geometric mean'],
-    ...rows.map((row) => [
-      titleOf(row),
-      ...row.results.map((each) => formatSpeedUp(each.speed_up)),
-      formatSpeedUp(row.geometricMean),
-    ]),
-  ]);
-}
-
 function latestWarning({ results }: Series): string {
   const share = Math.max(...results.map((each) => each.share_before_warning ?? 1));
   return share < 1 ? `after ${Math.ceil(100 * share)}% of the run` : '';

@@ -1,23 +1,18 @@
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Benchmark, BenchmarkOptions } from '../benchmark.ts';
 import { NOT_MEASURED } from '../blocks.ts';
 import { cacheOutput, onAllCores, readCachedOutput } from '../commands.ts';
-import { comparisonsOf, type SpeedUp, WORKLOAD_TITLES } from './results.ts';
-import { speedUpPlot } from './speed-up-plot.ts';
-import { rivalTable, speedUpTable } from './speed-up-table.ts';
+import { type SpeedUp, seriesOf, WORKLOAD_TITLES } from './results.ts';
+import { speedUpTable } from './speed-up-table.ts';
 
-/** Measures how many times fewer steps four peers need than one machine with all the data. It also draws the manual's plot. */
+/** Measures how many times fewer steps four peers need than one machine with all the data. */
 export const speedUp: Benchmark = {
   name: 'speed-up',
   minutes: 40,
   isOptional: true,
   async run(options) {
     const results = await measureWorkloads<SpeedUp>('speed_up.py', options);
-    if (results === null) return NOT_MEASURED;
-    const comparisons = comparisonsOf(results);
-    await writeFile('docs/speed-up.svg', speedUpPlot(comparisons));
-    return [speedUpTable(comparisons.all), rivalTable(comparisons.withRivals)].join('\n\n');
+    return results === null ? NOT_MEASURED : speedUpTable(seriesOf(results));
   },
 };
 

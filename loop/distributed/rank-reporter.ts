@@ -20,7 +20,7 @@ export interface RankReporterInit {
   readonly emit: (event: PeerEvent) => void;
 }
 
-/** Describes a rank with the events of an own loop's peer, so that summaries, reports and comparisons serve both. */
+/** Describes one run of a rank with the events of an own loop's peer, so that summaries, reports and comparisons serve both. */
 export class RankReporter {
   steps = 0;
   computeMs = 0;
@@ -28,6 +28,8 @@ export class RankReporter {
   readonly #clock: Clock;
   readonly #init: RankReporterInit;
   readonly #connectedAtMs: number;
+  /** What the rank has sent and received in its earlier runs. */
+  readonly #earlier: Traffic;
   readonly #blocked = { totalMs: 0, longestMs: 0 };
   #model: EntryOf<'model'> | null = null;
   #startedAtMs: number | null = null;
@@ -39,6 +41,7 @@ export class RankReporter {
     this.#clock = clock;
     this.#init = init;
     this.#connectedAtMs = clock.nowMs();
+    this.#earlier = init.traffic();
   }
 
   /** A script may exchange tensors before it has a model, so the events go back to the start. */
@@ -58,8 +61,8 @@ export class RankReporter {
     if (this.#startedAtMs !== null) return;
     this.describe();
     this.#startedAtMs = this.#progressAtMs = this.#clock.nowMs();
-    const { peers, traffic } = this.#init;
-    this.#emit({ type: 'started', members: peers, samples: 0, swarmSamples: 0, bytesSent: traffic().bytesSent });
+    const { bytesSent } = this.#counters();
+    this.#emit({ type: 'started', members: this.#init.peers, samples: 0, swarmSamples: 0, bytesSent });
   }
 
   countStep(): void {
@@ -94,8 +97,7 @@ export class RankReporter {
     }
     this.describe();
     this.#latestScores = { ...this.#latestScores, ...values };
-    const { swarmSteps, traffic } = this.#init;
-    const counters = { step: this.steps, swarmSamples: swarmSteps(), bytesSent: traffic().bytesSent };
+    const counters = { step: this.steps, swarmSamples: this.#init.swarmSteps(), bytesSent: this.#counters().bytesSent };
     this.#emit({ type: 'logged', ...counters, values, weight });
   }
 
@@ -135,7 +137,9 @@ export class RankReporter {
   }
 
   #counters() {
-    const { bytesSent, bytesReceived } = this.#init.traffic();
+    const traffic = this.#init.traffic();
+    const bytesSent = traffic.bytesSent - this.#earlier.bytesSent;
+    const bytesReceived = traffic.bytesReceived - this.#earlier.bytesReceived;
     const unknown = { accuracy: null, latentAccuracy: null, updateAgeSeconds: null, footprint: null };
     return { ...unknown, samples: this.steps, published: 0, bytesSent, bytesReceived };
   }

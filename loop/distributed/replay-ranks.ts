@@ -1,3 +1,4 @@
+import type { PeerEvent } from '../../peer/events/events.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import { traceLine } from '../../protocols/transports/simulated/trace.ts';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
@@ -56,25 +57,21 @@ export async function replayRanks(
   await clock.run(mesh.connect());
 
   const learningRates = new Series<Point>();
-  const swarmSteps = (): number => sum(reporters.map(({ steps }) => steps));
-  const reporters = traces.map((_, rank) => {
-    const traffic = () => mesh.trafficOf(rank);
-    const init = { rank, peers, name, strategy, traffic, swarmSteps };
-    return new RankReporter(clock, { ...init, emit: (event) => log({ index: rank, ...event }) });
-  });
+  const swarmSteps = (): number => sum(machines.map(({ reporter }) => reporter.steps));
   const model = { stepMs: step.ms, evaluationMs, spread: step.spread, slowness: [step.slowness].flat() };
-  const machines = reporters.map(
-    (reporter, rank) =>
-      new SimulatedRank({
-        clock,
-        reporter,
-        timing: new VirtualMachine(model, rank, random.fork(`machine ${rank}`)),
-        operations: new OperationQueue(mesh, rank),
-        trace: traces[rank]!,
-        onStep: (rate) => rank === 0 && rate !== null && learningRates.add({ x: reporter.steps, y: rate }),
-        onCrash: () => fail(`rank ${rank} crashed`),
-      }),
-  );
+  const machines = traces.map((trace, rank): SimulatedRank => {
+    const traffic = () => mesh.trafficOf(rank);
+    const emit = (event: PeerEvent) => log({ index: rank, ...event });
+    return new SimulatedRank({
+      clock,
+      trace,
+      createReporter: () => new RankReporter(clock, { rank, peers, name, strategy, traffic, swarmSteps, emit }),
+      timing: new VirtualMachine(model, rank, random.fork(`machine ${rank}`)),
+      operations: new OperationQueue(mesh, rank),
+      onStep: (rate) => rank === 0 && rate !== null && learningRates.add({ x: machines[0]!.reporter.steps, y: rate }),
+      onCrash: () => fail(`rank ${rank} crashed`),
+    });
+  });
   const onFault = (index: number) => log({ ...stamp(), type: 'happened', happening: setup.faults[index]! });
   const plan = { faults: faultsOf(setup.faults, peers), onFault, trace };
   try {

@@ -11,7 +11,7 @@ export interface SimulatedRankComponents {
   readonly clock: VirtualClock;
   readonly timing: VirtualMachine;
   readonly operations: OperationQueue;
-  readonly reporter: RankReporter;
+  readonly createReporter: () => RankReporter;
   readonly trace: AsyncIterator<TraceEntry, void>;
   readonly onStep: (learningRate: number | null) => void;
   readonly onCrash: () => void;
@@ -20,16 +20,19 @@ export interface SimulatedRankComponents {
 /** Replays the trace of one rank on the virtual clock. */
 export class SimulatedRank implements Machine<void> {
   life: Promise<void> | null = null;
+  /** That of the script's latest `join`. */
+  reporter: RankReporter;
   readonly #components: SimulatedRankComponents;
   /** Whether the time of the current step has passed. */
   #hasComputed = false;
 
   constructor(components: SimulatedRankComponents) {
     this.#components = components;
+    this.reporter = components.createReporter();
   }
 
   get hasFinished(): boolean {
-    return this.#components.reporter.hasFinished;
+    return this.reporter.hasFinished;
   }
 
   start(): void {
@@ -48,7 +51,7 @@ export class SimulatedRank implements Machine<void> {
 
   async #replay(): Promise<void> {
     for (let entry = await this.#next(); entry !== null; entry = await this.#next()) await this.#apply(entry);
-    this.#components.reporter.finish(null);
+    this.reporter.finish(null);
   }
 
   async #next(): Promise<TraceEntry | null> {
@@ -57,7 +60,9 @@ export class SimulatedRank implements Machine<void> {
   }
 
   async #apply(entry: TraceEntry): Promise<void> {
-    const { clock, timing, operations, reporter, onStep } = this.#components;
+    const { clock, timing, operations, createReporter, onStep } = this.#components;
+    if (entry.type === 'model' && this.hasFinished) this.reporter = createReporter();
+    const { reporter } = this;
     switch (entry.type) {
       case 'group':
         return operations.addGroup(entry);
@@ -102,22 +107,21 @@ export class SimulatedRank implements Machine<void> {
 
   /** Returns the time that the current step still takes. */
   #beginStep(): number {
-    const { reporter, timing } = this.#components;
-    reporter.start();
-    const stepMs = this.#hasComputed ? 0 : timing.stepsMs(1);
+    this.reporter.start();
+    const stepMs = this.#hasComputed ? 0 : this.#components.timing.stepsMs(1);
     this.#hasComputed = true;
     return stepMs;
   }
 
   async #compute(ms: number): Promise<void> {
-    this.#components.reporter.computeMs += ms;
+    this.reporter.computeMs += ms;
     if (ms > 0) await sleep(this.#components.clock, ms);
   }
 
   async #wait(ids: readonly number[]): Promise<void> {
-    const { clock, operations, reporter } = this.#components;
+    const { clock, operations } = this.#components;
     const startMs = clock.nowMs();
     await operations.wait(ids);
-    reporter.countWait(clock.nowMs() - startMs);
+    this.reporter.countWait(clock.nowMs() - startMs);
   }
 }

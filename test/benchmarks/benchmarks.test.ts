@@ -5,13 +5,10 @@ import { benchmarks } from '../../benchmarks/benchmarks.ts';
 import { withBlock } from '../../benchmarks/blocks.ts';
 import { jsonLines } from '../../benchmarks/commands.ts';
 
-test.each(benchmarks.filter(({ page }) => page !== null))(
-  'the docs have a block for $name',
-  ({ name, page = MANUAL_PAGE }) => {
-    const text = readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8');
-    expect(() => withBlock(text, name, '')).not.toThrow();
-  },
-);
+test.each(benchmarks.filter(({ isPublished }) => isPublished))('the manual has a block for $name', ({ name }) => {
+  const text = readFileSync(new URL(`../../${MANUAL_PAGE}`, import.meta.url), 'utf8');
+  expect(() => withBlock(text, name, '')).not.toThrow();
+});
 
 test('the default benchmarks take at most 90 minutes', () => {
   expect(

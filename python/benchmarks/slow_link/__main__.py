@@ -13,7 +13,6 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-import references
 import torch
 from pacing import Pace
 from speed_up import WORKLOADS
@@ -49,7 +48,7 @@ def main(options: argparse.Namespace) -> None:
     if options.system == "swarm":
         result = train_in_swarm(worker, workload, options)
     else:
-        references.synchronous(worker, sources if options.system == "ddp" else sources[:1], options.steps)
+        worker.train(sources if options.system == "ddp" else sources[:1], options.steps)
     # All peers have the same model, and sixteen validations at once would take many gigabytes.
     if os.environ.get("MURMUR_SHARD", "0") == "0":
         print(json.dumps({"loss": worker.validation_loss(), **result}))

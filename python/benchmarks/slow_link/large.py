@@ -15,7 +15,6 @@ import time
 from pathlib import Path
 
 import models
-import references
 import torch
 from workloads import Worker, Workload, load
 
@@ -43,7 +42,7 @@ def main(options: argparse.Namespace) -> None:
     sources = [workload.batches(each, options.seed) for each in ([shard] if is_swarm else range(peers))]
     began = time.monotonic()
     with murmuration.join(worker.model, worker.optimizers) if is_swarm else contextlib.nullcontext() as swarm:
-        references.synchronous(worker, sources, options.steps)
+        worker.train(sources, options.steps)
     seconds = time.monotonic() - began
     final = scores(worker, workload)
     if swarm is not None:

@@ -11,7 +11,6 @@ import json
 import math
 from pathlib import Path
 
-import references
 import torch
 from torch import Tensor
 from workloads import Worker, load, trainable
@@ -148,7 +147,7 @@ def main(options: argparse.Namespace) -> None:
     tail, conflict, oscillation = [], 0.0, 0.0
     for step in range(1, options.steps + 1):
         for worker, source in zip(workers, sources, strict=True):
-            references.synchronous(worker, [source], 1)
+            worker.train([source], 1)
         for rank, peer in enumerate(peers):
             for index, block in enumerate(peer.blocks):
                 if (step + index + rank * PASS_STEPS // PEERS) % PASS_STEPS == 0:

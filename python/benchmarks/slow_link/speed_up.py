@@ -20,7 +20,6 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
-import references
 import torch
 from workloads import Worker, load
 
@@ -54,10 +53,6 @@ BUDGETS = (0.05, 0.015)
 SWARM_BUDGETS = (None, 0.35, *BUDGETS)
 # The budgets at which the swarm also runs with one machine's learning rate for the same steps.
 UNCHANGED_BUDGETS = (0.35, 0.05)
-# The rivals' outer learning rates, beginning with that of their authors.
-OUTER_RATES = {"sparseloco": (1.0, 0.6), "diloco": (0.7, 1.0)}
-# Tuning the rivals takes long, so they run on one workload of each of three kinds.
-RIVAL_WORKLOADS = ("gpt", "diffusion", "recommender")
 STEP_SECONDS = 0.05
 # Four real peers on two cores can keep this pace.
 REAL_STEP_SECONDS = {"gpt": 0.1, "muon": 0.1, "resnet": 0.07, "lora": 0.1, "finetune": 0.4}
@@ -80,12 +75,10 @@ class Run:
     peers: int = PEERS
     bits: float | None = None
     seed: int = SEEDS[0]
-    outer_rate: float | None = None
     batch_factor: float = 1
 
     def neighbors(self) -> list[Run]:
-        others = [replace(self, outer_rate=each) for each in OUTER_RATES.get(self.system, ())]
-        return [*(replace(self, rate=factor * self.rate) for factor in (0.5, 2)), *others]
+        return [replace(self, rate=factor * self.rate) for factor in (0.5, 2)]
 
     def with_batch(self, factor: float) -> Run:
         """Multiplies the batch size, and keeps the number of samples."""
@@ -122,18 +115,18 @@ class Benchmark:
         return {**means, "warnings": sorted({code for each in results for code in each.get("warnings", [])})}
 
     def best(self, run: Run) -> Run:
-        """Changes one learning rate at a time, until they beat all neighbors."""
+        """Halves or doubles the learning rate, until neither helps."""
         best = min([run, *run.neighbors()], key=self.loss)
         return run if best == run else self.best(best)
 
     def tuned(self, run: Run) -> dict[str, Any]:
-        """Returns the mean over the seeds with the best learning rates."""
+        """Returns the mean over the seeds with the best learning rate."""
         run = self.best(run)
         # A rate at the edge of stability may fail on another seed.
         lower = replace(run, rate=run.rate / 2)
         if self.result(lower)["loss"] < self._mean_loss(run):
             run = min(run, lower, key=self._mean_loss)
-        return {**self.mean(run), "rate": run.rate, "outer_rate": run.outer_rate}
+        return {**self.mean(run), "rate": run.rate}
 
     def retuned(self, run: Run) -> Run:
         """Also tunes the batch size of one machine, for the same samples, and its learning rate in finer steps."""
@@ -165,10 +158,7 @@ class Benchmark:
 
     def measure(self, workload: str) -> list[dict[str, Any]]:
         losses, ddp = self.references(workload)
-        rows = [{"system": "ddp", **ddp}]
-        for rival in OUTER_RATES if workload in RIVAL_WORKLOADS else ():
-            rows += self._tune_rival(workload, rival)
-        rows = [{"speed_up": speed_up(row["loss"], losses), **row} for row in rows]
+        rows = [{"system": "ddp", "speed_up": speed_up(ddp["loss"], losses), **ddp}]
         rows += [{"system": "swarm", **self.measure_swarm(swarm_run(workload, bits))} for bits in SWARM_BUDGETS]
         steps, rate = WORKLOADS[workload]
         own_rate = self.tuned(Run(workload, "one machine", steps, rate, peers=1))["rate"]
@@ -191,17 +181,6 @@ class Benchmark:
             machines.append(alone)
         return {"limit": run.bits, "speed_up": self.swarm_speed_up(run, machines), **self.result(run)}
 
-    def _tune_rival(self, workload: str, system: str) -> list[dict[str, Any]]:
-        """Each search for the learning rates begins where the last one has ended."""
-        rate = self.references(workload)[1]["rate"]
-        best = {"rate": rate, "outer_rate": OUTER_RATES[system][0]}
-        rows = []
-        for limit in BUDGETS:
-            steps, _ = WORKLOADS[workload]
-            best = self.tuned(Run(workload, system, steps, best["rate"], bits=limit, outer_rate=best["outer_rate"]))
-            rows.append({"system": system, "limit": limit, **best})
-        return rows
-
     def _mean_loss(self, run: Run) -> float:
         return float(self.mean(run)["loss"])
 
@@ -218,14 +197,9 @@ class Benchmark:
         workload = _load(run.workload, data, run.peers)
         workload = replace(workload, batch=round(run.batch_factor * workload.batch))
         sources = [workload.batches(shard, run.seed) for shard in range(run.peers)]
-        count = 1 if run.system == "ddp" else run.peers
-        workers = [Worker(workload, run.rate, run.steps, run.seed) for _ in range(count)]
-        if run.bits is not None and run.outer_rate is not None:
-            recipe = references.RIVALS[run.system](run.peers, run.bits, run.outer_rate)
-            references.in_rounds(workers, sources, run.steps, *recipe)
-        else:
-            references.synchronous(workers[0], sources, run.steps)
-        loss = workers[0].validation_loss()
+        worker = Worker(workload, run.rate, run.steps, run.seed)
+        worker.train(sources, run.steps)
+        loss = worker.validation_loss()
         return {"loss": round(loss, 5) if math.isfinite(loss) else math.inf}
 
 

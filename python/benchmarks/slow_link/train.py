@@ -1,6 +1,6 @@
 """An ordinary training script that joins a swarm. The README's comparisons run it with each strategy.
 
-    python python/benchmarks/slow_link/train.py gpt TEXT --steps 400 --lr 0.008
+python python/benchmarks/slow_link/train.py gpt TEXT --steps 400 --lr 0.008
 """
 
 import argparse

@@ -3,7 +3,7 @@
 import gzip
 import math
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from unittest import mock
@@ -59,6 +59,12 @@ class Worker:
     def step(self) -> None:
         for each in (*self.optimizers, *self.schedulers):
             each.step()
+
+    def train(self, sources: Sequence[Iterator[Tensor]], steps: int) -> None:
+        """Takes each step with one batch from every source."""
+        for _ in range(steps):
+            self.backward(*map(next, sources))
+            self.step()
 
     @torch.no_grad()
     def validation_loss(self) -> float:

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest';
-import { comparisonsOf } from '../../../benchmarks/speed-up/results.ts';
-import { rivalTable, speedUpTable } from '../../../benchmarks/speed-up/speed-up-table.ts';
+import { seriesOf } from '../../../benchmarks/speed-up/results.ts';
+import { speedUpTable } from '../../../benchmarks/speed-up/speed-up-table.ts';
 
 test('the mean is geometric, and a speed-up below the measured range counts as its lower end', () => {
   const swarm = { system: 'swarm', limit: 0.05, bits: 0.04 } as const;
   const table = speedUpTable(
-    comparisonsOf([
+    seriesOf([
       { workload: 'gpt', system: 'ddp', speed_up: 2 },
       { workload: 'gpt', speed_up: 4, ...swarm },
       { workload: 'diffusion', system: 'ddp', speed_up: 8 },
       { workload: 'diffusion', speed_up: 0.001, ...swarm },
-    ]).all,
+    ]),
   );
   expect(table.split('\n').slice(3, 7)).toEqual([
     '| diffusion | 8.0 | below 0.25 |',
@@ -20,23 +20,10 @@ test('the mean is geometric, and a speed-up below the measured range counts as i
   ]);
 });
 
-test('the rivals are compared only on the workloads that they have run', () => {
-  const { all, withRivals } = comparisonsOf([
-    { workload: 'gpt', system: 'swarm', limit: 0.05, speed_up: 2 },
-    { workload: 'gpt', system: 'diloco', limit: 0.05, speed_up: 1 },
-    { workload: 'lora', system: 'swarm', limit: 0.05, speed_up: 8 },
-  ]);
-  expect(all).toMatchObject([{ system: 'swarm', geometricMean: expect.closeTo(4) }]);
-  expect(rivalTable(withRivals).split('\n').slice(2)).toEqual([
-    '| Murmuration, 0.05 bits | 2.0 | 2.0 |',
-    '| DiLoCo, 0.05 bits | 1.0 | 1.0 |',
-  ]);
-});
-
 test('classes that are split by peer do not count in the mean', () => {
-  const { all } = comparisonsOf([
+  const all = seriesOf([
     { workload: 'gpt', system: 'ddp', speed_up: 2 },
     { workload: 'classes', system: 'ddp', speed_up: 8 },
   ]);
-  expect(all).toMatchObject([{ geometricMean: expect.closeTo(2), highest: 2 }]);
+  expect(all).toMatchObject([{ geometricMean: expect.closeTo(2) }]);
 });

@@ -40,7 +40,7 @@ class Lockstep:
         return len(set(self.share(digest_of(tensors)))) == 1
 
     def mean(self, own: Tensor) -> Tensor:
-        mean = own / self._group.size()
+        mean: Tensor = own / self._group.size()
         self._group.allreduce([mean]).wait()
         return mean
 

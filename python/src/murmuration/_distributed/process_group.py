@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 
 import torch
 import torch.distributed as dist
+from torch._C._distributed_c10d import FileStore, Store
 from torch.distributed import distributed_c10d
 
 from . import trace
@@ -26,7 +27,7 @@ class SimulatedGroup(dist.ProcessGroup):
 
     def __init__(self, options: Any, _: object) -> None:
         rank, size = options.group_rank, options.group_size
-        super().__init__(rank, size)  # type: ignore[call-overload]
+        super().__init__(rank, size)
         self._name = str(options.group_id)
         self.untimed = _gloo_on_loopback(options.store, rank, size, options.timeout)
         trace.record("group", group=self._name, ranks=options.global_ranks_in_group or list(range(size)))
@@ -39,6 +40,10 @@ class SimulatedGroup(dist.ProcessGroup):
 
     def setGroupName(self, name: str) -> None:
         self._name = name
+
+    def _get_backend(self, device: torch.device) -> Any:
+        """PyTorch asks a backend what it supports. Gloo itself would let messages pass unreported."""
+        return self
 
     def _issue(self, method: str, *arguments: Any, **options: Any) -> dist.Work:
         description = TIMED[method](self.size(), *arguments, *options.values())
@@ -71,7 +76,7 @@ for _method, _reason in REFUSED.items():
 def install() -> None:
     """Makes every process group a simulated one, whatever backend and rendezvous the script names."""
     dist.Backend.register_backend(BACKEND, SimulatedGroup, extended_api=True, devices=["cpu", "cuda"])
-    create = distributed_c10d._new_process_group_helper
+    create: Any = distributed_c10d._new_process_group_helper
 
     def create_simulated(*arguments: Any, **options: Any) -> Any:
         given = inspect.signature(create).bind(*arguments, **options).arguments
@@ -82,16 +87,16 @@ def install() -> None:
     vars(dist).update(monitored_barrier=_refused(*REFUSED["monitored_barrier"]))
 
 
-def _rendezvous(_: str, rank: int = -1, size: int = -1, **__: Any) -> Iterator[tuple[dist.Store, int, int]]:
+def _rendezvous(_: str, rank: int = -1, size: int = -1, **__: Any) -> Iterator[tuple[Store, int, int]]:
     """The ranks meet in a private file. A `TCPStore` would let other machines and users in."""
     own_rank, own_size = trace.place()
     if rank not in (-1, own_rank) or size not in (-1, own_size):
         problem = f"this process is rank {own_rank} of {own_size}, but the script asks for rank {rank} of {size}"
         raise ValueError(f"{problem}; take both from RANK and WORLD_SIZE, and start no other ranks")
-    yield dist.FileStore(str(trace.folder() / f"store-{next(_stores)}"), own_size), own_rank, own_size
+    yield FileStore(str(trace.folder() / f"store-{next(_stores)}"), own_size), own_rank, own_size
 
 
-def _gloo_on_loopback(store: dist.Store, rank: int, size: int, timeout: Any) -> dist.ProcessGroup:
+def _gloo_on_loopback(store: Store, rank: int, size: int, timeout: Any) -> dist.ProcessGroup:
     gloo: Any = dist.ProcessGroupGloo
     options = gloo._Options()
     options._devices, options._timeout = [gloo.create_device(hostname="127.0.0.1")], timeout

@@ -30,9 +30,9 @@ def record(kind: str, **fields: Any) -> None:
 
 
 def log(**values: SupportsFloat) -> None:
-    """Records the scores of a `torch.distributed` script, as `Swarm.log` does. It has no effect outside of a simulation.
+    """Records the scores of a `torch.distributed` script, as `Swarm.log` does.
 
-    Those that follow the last step count as the scores of the final model.
+    It has no effect outside of a simulation. Scores that follow the last step count as the scores of the final model.
     """
     if is_simulated():
         for scores in score_batches(values):

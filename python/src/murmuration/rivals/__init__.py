@@ -1,6 +1,6 @@
 """Published methods, as ordinary `torch.distributed` programs. Copy one to write your own.
 
-    murmur compare --strategies adaptive,diloco,my_method.py --target loss=2 -- python train.py
+murmur compare --strategies adaptive,diloco,my_method.py --target loss=2 -- python train.py
 """
 
 from collections.abc import Iterable, Sequence
@@ -58,14 +58,14 @@ def overwrite(tensors: Sequence[Tensor], vector: Tensor) -> None:
 def pack(codes: Tensor, bits: int) -> Tensor:
     """Packs whole numbers below `2**bits` into bytes, along the last axis. A link is charged for a tensor's bytes."""
     digits = (codes.int().unsqueeze(-1) >> _range(bits, codes) & 1).flatten(-2)
-    octets = nn.functional.pad(digits, (0, -digits.shape[-1] % 8)).unflatten(-1, (-1, 8))
+    octets = torch.unflatten(nn.functional.pad(digits, (0, -digits.shape[-1] % 8)), -1, (-1, 8))
     return (octets << _range(8, codes)).sum(-1).to(torch.uint8)
 
 
 def unpack(packed: Tensor, bits: int, count: int) -> Tensor:
     """Returns the first `count` numbers that `pack` has packed."""
     digits = (packed.int().unsqueeze(-1) >> _range(8, packed) & 1).flatten(-2)
-    return (digits[..., : count * bits].unflatten(-1, (count, bits)) << _range(bits, packed)).sum(-1)
+    return (torch.unflatten(digits[..., : count * bits], -1, (count, bits)) << _range(bits, packed)).sum(-1)
 
 
 def _range(count: int, like: Tensor) -> Tensor:

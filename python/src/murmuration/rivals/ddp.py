@@ -6,6 +6,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 from torch import nn
+from torch._C._distributed_c10d import GradBucket
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import bf16_compress_hook
 from torch.optim import Optimizer
 
@@ -44,6 +45,6 @@ class Ddp(Strategy):
         self.passes, self.passes_per_step = 0, max(1, self.passes)
 
 
-def _in_bfloat16(group: Any, bucket: dist.GradBucket) -> torch.futures.Future[torch.Tensor]:
+def _in_bfloat16(group: Any, bucket: GradBucket) -> torch.futures.Future[torch.Tensor]:
     """DDP refuses the hook itself without NCCL, although Gloo has bfloat16."""
     return bf16_compress_hook(group, bucket)

@@ -68,4 +68,4 @@ def quantize(blocks: Tensor, bits: int) -> Tensor:
 
 def dequantize(rows: Tensor, bits: int) -> Tensor:
     scales = rows[:, :2].clone(memory_format=torch.contiguous_format).view(torch.bfloat16).float()
-    return scales * (unpack(rows[:, 2:], bits, BLOCK) - (2 ** (bits - 1) - 1))
+    return scales * unpack(rows[:, 2:], bits, BLOCK).sub(2 ** (bits - 1) - 1)

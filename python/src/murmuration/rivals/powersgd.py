@@ -9,5 +9,5 @@ from murmuration.rivals.ddp import Ddp
 class PowerSgd(Ddp):
     def __init__(self, model: nn.Module, rank: int = 2, find_unused_parameters: bool = False) -> None:
         super().__init__(model, find_unused_parameters=find_unused_parameters)
-        state = PowerSGDState(None, rank, start_powerSGD_iter=2)  # type: ignore[no-untyped-call]
+        state = PowerSGDState(None, rank, start_powerSGD_iter=2)
         self.ddp.register_comm_hook(state, powerSGD_hook)

@@ -67,7 +67,9 @@ def decode(rows: Tensor, kept: int) -> Tensor:
     low = _low_bits(kept)
     levels, codes, marks = rows.tensor_split([4, 4 + -(-kept * (low + 2) // 8)], 1)
     codes = unpack(codes, low + 2, kept)
-    high = unpack(marks, 1, kept + (CHUNK >> low)).nonzero()[:, 1].view(-1, kept) - torch.arange(kept, device=rows.device)
+    high = unpack(marks, 1, kept + (CHUNK >> low)).nonzero()[:, 1].view(-1, kept) - torch.arange(
+        kept, device=rows.device
+    )
     values = levels.clone(memory_format=torch.contiguous_format).view(torch.bfloat16).float().gather(1, codes & 1)
     return values.new_zeros(len(rows), CHUNK).scatter(1, (high << low) + (codes >> 2), values * (1 - (codes & 2)))
 
