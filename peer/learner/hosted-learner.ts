@@ -105,12 +105,16 @@ export class HostedLearner {
     return this.#readShared();
   }
 
-  /** Discards the unpublished steps after a divergence, and returns its cause. Rethrows any other error, or a repeated one. */
-  async recover(error: unknown): Promise<string> {
+  /**
+   * Discards the unpublished steps after a divergence, and returns its cause. Rethrows any other error, or a repeated one.
+   *
+   * @param backOff See `AmplificationLimit.backOff`.
+   */
+  async recover(error: unknown, backOff?: () => boolean): Promise<string> {
     if (!isFailure(error) || error.failure.code !== 'TRAINING_DIVERGED') throw error;
     this.host.accumulator.discardResidual();
     await this.call('reset');
-    if (!this.guard.rejected(error)) throw error;
+    if (!this.guard.rejected(error, backOff?.())) throw error;
     return error.failure.problem;
   }
 

@@ -55,8 +55,15 @@ export class LearnerSync {
     });
     engine.rounds.copied(this.#copyMs, partitions.partition?.count ?? 1);
     this.#copyMs = 0;
-    const committed = await this.guarded(() => partitions.commit(report));
-    if (isUploaded && committed) learner.guard.accepted();
+    // Only the check of the update sees the weight. Those above judge the learner's own steps.
+    const committed = await this.guarded(
+      () => partitions.commit(report),
+      () => partitions.amplification.backOff(),
+    );
+    if (isUploaded && committed) {
+      learner.guard.accepted();
+      if (committed.passEnergy !== null && !learner.guard.isOnProbation) partitions.amplification.recover();
+    }
     await this.#updateVariates();
     this.#warnIfUncorrected();
     const harmful = await learner.findHarmful(loss, samples);
@@ -74,13 +81,15 @@ export class LearnerSync {
   /**
    * Returns the result of an action. If that finds that training has diverged, everything that is unpublished is discarded,
    * and the result is null. Throws TRAINING_DIVERGED if that keeps happening.
+   *
+   * @param backOff See `HostedLearner.recover`.
    */
-  async guarded<T>(action: () => Promise<T>): Promise<T | null> {
+  async guarded<T>(action: () => Promise<T>, backOff?: () => boolean): Promise<T | null> {
     const { engine, learner, transfer } = this.#components;
     try {
       return await action();
     } catch (error) {
-      const problem = await learner.recover(error);
+      const problem = await learner.recover(error, backOff);
       transfer.revert();
       engine.node.reporter.discarded(engine.node.shard.number, problem);
       return null;

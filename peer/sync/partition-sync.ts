@@ -12,6 +12,7 @@ import type { UpdatePart } from '../accumulator/update-frames.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { RoundConditions } from '../engine/round-driver.ts';
 import type { TrainedRound } from '../progress/counters.ts';
+import { AmplificationLimit } from './amplification-limit.ts';
 import { type Piece, UploadPacer } from './closing/upload-pacer.ts';
 import { ConflictBoard } from './conflict-board.ts';
 import { Flusher } from './flusher.ts';
@@ -102,6 +103,7 @@ export class PartitionSync {
   readonly rule: LearningRule;
   readonly conflicts: ConflictBoard;
   readonly fairness: LoopFairness;
+  readonly amplification = new AmplificationLimit();
   readonly schedule: ReplicaSchedule;
   readonly flusher: Flusher;
   readonly pacer: UploadPacer;
@@ -361,7 +363,7 @@ export class PartitionSync {
       members: this.schedule.publishers,
       effectivePeers: effectivePeers(this.schedule.publishers, this.fairness.speeds),
       soloFactor: this.schedule.soloFactor,
-      weight: this.fairness.weight(scaling),
+      weight: this.amplification.apply(this.fairness.weight(scaling)),
       rate: rounds.plan.rate! * rounds.plan.passRounds,
       conflict: this.fairness.conflict,
       oscillation: this.fairness.oscillation(rounds.plan),

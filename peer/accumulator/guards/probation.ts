@@ -16,9 +16,14 @@ export class Probation {
     if (this.#roundsLeft > 0 && --this.#roundsLeft === 0) this.#divergences = 0;
   }
 
+  /** Begins a probation, or begins it again, without counting a divergence. */
+  begin(): void {
+    this.#roundsLeft = PROBATION_ROUNDS;
+  }
+
   /** Records a discarded round, and returns whether the peer may keep training. */
   rejected(): boolean {
-    this.#roundsLeft = PROBATION_ROUNDS;
+    this.begin();
     return ++this.#divergences < MAX_DIVERGENCES;
   }
 }

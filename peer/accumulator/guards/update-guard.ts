@@ -91,6 +91,10 @@ export class UpdateGuard {
     this.#meanLoss = mean === 0 ? loss : LOSS_SMOOTHING * mean + (1 - LOSS_SMOOTHING) * loss;
   }
 
+  get isOnProbation(): boolean {
+    return this.#probation.isActive;
+  }
+
   get hasSeenStep(): boolean {
     return this.#peakStep !== null;
   }
@@ -158,11 +162,17 @@ export class UpdateGuard {
     this.#doublings = this.#lastSpike = 0;
   }
 
-  /** Records a discarded round. Returns whether the peer may keep training. */
-  rejected(reason: MurmurError): boolean {
+  /**
+   * Records a discarded round. Returns whether the peer may keep training.
+   *
+   * @param wasAmplified Whether the peer had multiplied its steps. That round does not count as a divergence.
+   */
+  rejected(reason: MurmurError, wasAmplified = false): boolean {
     this.#harm = 0;
     if (reason instanceof MildRejection) return true;
-    return this.#probation.rejected();
+    if (!wasAmplified) return this.#probation.rejected();
+    this.#probation.begin();
+    return true;
   }
 
   async #probe(delta: Delta, maxHarm: number): Promise<void> {
