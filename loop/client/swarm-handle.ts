@@ -80,6 +80,7 @@ export class Swarm {
   /** This peer's place among those that divide the data. */
   readonly #share: ShardOf;
   #sharesData = false;
+  #hasReportedSharing = false;
   #finished: Promise<LoopSummary> | null = null;
   #result: Responses['finish'] | null = null;
   #closed: Promise<void> | null = null;
@@ -325,6 +326,10 @@ export class Swarm {
   async #sync(weights: readonly LoopTensor[]): Promise<void> {
     const { client, transfer, optimizer, probe } = this.#parts;
     const { partition } = this.#next;
+    if (this.#sharesData && !this.#hasReportedSharing) {
+      this.#hasReportedSharing = true;
+      await client.request({ op: 'observe', observation: 'shared-data' });
+    }
     const commit = async () => {
       const synced = { steps: this.#unsyncedSteps, optimizer: optimizer(), gradient: [] };
       const { next, done, progress, probes, isUncorrected } = await client.request({ op: 'sync', ...synced });

@@ -89,6 +89,13 @@ export class LoopLog {
     this.#write('info', `${problem}; pass max_steps on all peers, so that they end together`);
   }
 
+  /** Says why the training has not ended early. See `FinishedSite`. */
+  ignoredSkew(): void {
+    const problem =
+      "the peers' updates conflicted, but their data counts as shared, so this peer trained on after another had finished";
+    this.#write('info', `${problem}; if each site has its own data, do not split it, and pass max_steps on all peers`);
+  }
+
   /** Writes the last line. */
   ended({ report, isComplete, compressed }: SidecarResult): void {
     this.#cancelProgress();

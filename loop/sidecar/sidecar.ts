@@ -122,6 +122,11 @@ export class Sidecar {
     return this.#parts.monitor.finishedSite.isOver;
   }
 
+  /** See `FinishedSite`. */
+  get hasIgnoredSkew(): boolean {
+    return this.#parts.monitor.finishedSite.hasIgnoredSkew;
+  }
+
   /** Whether the peer has resumed from its state folder. */
   get isRestored(): boolean {
     return this.#parts.state?.isRestored ?? false;

@@ -7,9 +7,9 @@ import { differenceOf, type SplitData } from './data-check.ts';
 
 /**
  * What only a client can see of its loop: that the first batch came from a loader which nobody has split, that an
- * optimizer has stepped on the model, or that one has stepped on a copy of it.
+ * optimizer has stepped on the model, that one has stepped on a copy of it, or that it draws on data that all peers have.
  */
-export const observations = ['unsplit-loader', 'model-optimizer', 'copy-optimizer'] as const;
+export const observations = ['unsplit-loader', 'model-optimizer', 'copy-optimizer', 'shared-data'] as const;
 export type Observation = (typeof observations)[number];
 
 /** A shorter run may end before its warm-up has changed any weight. */
@@ -45,6 +45,10 @@ export class Mistakes {
 
   observe(observation: Observation): void {
     this.#observed.add(observation);
+  }
+
+  hasObserved(observation: Observation): boolean {
+    return this.#observed.has(observation);
   }
 
   /** Announces the data that the loop has split. Throws CONFIG_INVALID if another peer is known to have other data. */

@@ -77,7 +77,7 @@ export class StepMonitor {
 
   constructor(node: SwarmNode, accumulator: Accumulator) {
     this.#node = node;
-    this.finishedSite = new FinishedSite(node.members);
+    this.finishedSite = new FinishedSite(node);
     this.#guards = { measured: new UpdateGuard(accumulator, null), unmeasured: new UpdateGuard(accumulator, null) };
   }
 

@@ -228,8 +228,10 @@ export class LoopSync {
     this.#endSync(synced, committed.passEnergy);
     probe?.onSync(synced.steps, this.loss, committed);
     // A private replica publishes nothing, so it cannot take over the model.
-    if (!this.#partitions.schedule.isPrivate)
-      monitor.finishedSite.advance(synced.steps, this.skew, this.plan.passSteps);
+    if (!this.#partitions.schedule.isPrivate) {
+      const sharesData = status.mistakes.hasObserved('shared-data');
+      monitor.finishedSite.advance(synced.steps, { skew: this.skew, passSteps: this.plan.passSteps, sharesData });
+    }
     status.advance(synced.steps);
     warnings.check(synced.steps);
     if (compression !== null) supervise(compression.refreshIfDue());

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { partialResult } from '../../../loop/sidecar/finishing/partial-result.ts';
+import { GRACE_STEPS } from '../../../peer/membership/site-absences.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -106,5 +107,43 @@ describe('a site that leaves', () => {
     ['it has been back for long enough', { sign: -1, away: 30, back: 50 }],
   ])('is not missing if %s', async (_, run) => {
     expect(await missingAfter(run)).toEqual([undefined, undefined]);
+  });
+});
+
+describe('a loop that is at step 48 when another finishes at step 160', () => {
+  /** The updates conflict for the 40 steps that both take, as those of IID shards sometimes do. */
+  async function lastStepOf({ sharesData, steps }: { sharesData: boolean; steps: number }) {
+    const random = seededRandom(4);
+    const target = Float32Array.from({ length: 500 }, () => random.normal());
+    const world = new LoopWorld(undefined, { size: target.length, initial: 0 });
+    let [lastStep, hasIgnoredSkew] = [0, false];
+    await world.run(async () => {
+      const loops = await world.joinAll(2, (shard) => ({ step: shard === 0 ? 120 : 8 }));
+      const run = async (loop: SimulatedLoop, shard: number) => {
+        const { sidecar, weights } = loop;
+        const pull = () => {
+          for (const [at, value] of target.entries())
+            weights[at]! += 0.01 * ((-1) ** shard * value + 2 * random.normal() - weights[at]!);
+        };
+        if (sharesData) sidecar.status.mistakes.observe('shared-data');
+        while (loop.steps < (shard === 0 ? 160 : steps) && !sidecar.status.isDone) await loop.train(1, pull);
+        if (shard === 1) [lastStep, hasIgnoredSkew] = [loop.steps, sidecar.hasIgnoredSkew];
+        await loop.finish(0, null, sharesData);
+      };
+      await Promise.all(loops.map(run));
+    });
+    return { lastStep, hasIgnoredSkew };
+  }
+
+  test('takes all its steps if the data is shared', async () => {
+    expect(await lastStepOf({ sharesData: true, steps: 160 })).toEqual({ lastStep: 160, hasIgnoredSkew: true });
+  });
+
+  test('ends soon after that step if it is longer, since its data then only seems to be shared', async () => {
+    expect((await lastStepOf({ sharesData: true, steps: 400 })).lastStep).toBe(160 + GRACE_STEPS);
+  });
+
+  test('ends at once if it has data of its own', async () => {
+    expect((await lastStepOf({ sharesData: false, steps: 160 })).lastStep).toBeLessThan(48 + 2 * GRACE_STEPS);
   });
 });

@@ -83,7 +83,7 @@ class Membership:
         # What `finish` raises. A trainer that finishes earlier can still save its model.
         self._error: MurmurationError | None = None
         # Whether the loop draws its samples from data that all peers have, so that a missing peer takes none with it.
-        self._shares_data = False
+        self._shares_data = self._has_reported_sharing = False
         self._grids: dict[str, Any] = {}
         self._results: ResultLog | None = None
         self._compresses = bool(options.get("sparsity") or options.get("bits"))
@@ -303,6 +303,9 @@ class Membership:
         with self._requesting():
             if self._evaluation.is_open:
                 raise MurmurationError("CONFIG_INVALID", "evaluate: the function took a step; train outside of it")
+            if self._shares_data and not self._has_reported_sharing and self._syncs.peer is not None:
+                self._has_reported_sharing = True
+                self._syncs.peer.stream.post("observe", observation="shared-data")
             self._syncs.advance(steps)
         self._schedule.advance(self.steps, self._syncs.unsynced_steps + self._syncs.streaming_steps)
         self.done = self.done or self._schedule.is_complete
