@@ -191,6 +191,9 @@ export class RunMetrics implements EventSink {
         break;
       case 'started':
         peer.trainingFromMs ??= event.atMs;
+        // Without a checkpoint, the other peers give it back its samples.
+        if (peer.earlier !== null)
+          peer.earlier = { ...peer.earlier, samples: Math.max(0, peer.earlier.samples - (event.samples ?? 0)) };
         peer.startupBytes += event.bytesSent ?? 0;
         peer.bytesSent = (peer.earlier?.bytesSent ?? 0) + (event.bytesSent ?? 0);
         break;

@@ -7,6 +7,8 @@ export class TrainedSamples {
   readonly #history = new Series<{ readonly atMs: number; readonly total: number }>();
   /** The peer's own count in its latest event. A checkpoint restores an earlier count. */
   #own = 0;
+  /** The count up to which `total` is complete, or null before the first process has started. */
+  #counted: number | null = null;
   #stoppedAtMs: number | null = null;
 
   /** Takes the events as the peer has reported them. */
@@ -16,7 +18,11 @@ export class TrainedSamples {
     if (event.type === 'finishing') this.#stoppedAtMs = event.atMs;
     if (event.type === 'started' || (event.type === 'warning' && event.code === 'TARGET_LOST'))
       this.#stoppedAtMs = null;
-    if (event.type === 'started') this.#count(event.atMs, this.#own);
+    if (event.type === 'started') {
+      // The last process may have trained on after its last event. Its checkpoint or the other peers have that count.
+      this.total += Math.max(0, this.#own - (this.#counted ?? this.#own));
+      this.#count(event.atMs, this.#own);
+    }
     if (event.type === 'progress') this.#count(event.atMs, event.progress.samples);
     if (event.type === 'finished') this.#count(event.atMs, event.report.samples);
   }
@@ -32,7 +38,7 @@ export class TrainedSamples {
 
   #count(atMs: number, own: number): void {
     this.total += Math.max(0, own - this.#own);
-    this.#own = own;
+    this.#own = this.#counted = own;
     this.#history.add({ atMs: this.#stoppedAtMs ?? atMs, total: this.total });
   }
 }
