@@ -10,6 +10,7 @@ import { endsInSigmoid, withLinearOutput, withOutputs } from '../models/head.ts'
 import { modelSpecOf, type Topology } from '../models/model-spec.ts';
 import { restructured } from '../models/structures.ts';
 import { type DataShapes, topologyOf, zooNames } from '../models/zoo.ts';
+import { requireLossOfTask } from './compiled-loss.ts';
 import { dataSpecOf, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { savedModelOf } from './saved-model.ts';
@@ -68,7 +69,13 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
       if (isText(found)) requireLogitsFit(found);
       return found;
     };
-    return topologyOf(await buildModel(source, checkedShapes));
+    const model = await buildModel(source, checkedShapes);
+    const given = topologyOf(model);
+    if ('loss' in model && model.loss != null) {
+      const { task } = await taskOfRun(scenario, await dataSpecOf(scenario, workingFolder));
+      requireLossOfTask(model.loss, task?.name ?? 'classification', modelSpecOf(given.topology).outputShape.at(-1)!);
+    }
+    return given;
   }
   if (zooNames.includes(source)) {
     const found = await shapes();
