@@ -38,12 +38,7 @@ const checks: Readonly<Record<string, Check>> = {
     return isSparse ? sortedEntries(result as SparseUpdate, residual) : finiteValues(result, residual.length);
   },
   outerOptimizer: (result, update) => finiteValues(result, update.length),
-  score(result, weights) {
-    const scores = finiteValues(result, weights.length);
-    const index = scores.findIndex((score) => score < 0);
-    if (index >= 0) throw new InvalidResult(`the negative score ${scores[index]} at index ${index}`);
-    return scores;
-  },
+  score: (result, weights) => finiteValues(result, weights.length),
   codebook(result, _, levels) {
     const values = Float32Array.from(new Set(finiteValues(result))).sort();
     if (values.length < 1 || values.length > levels)

@@ -3,6 +3,7 @@ import { type MethodSettings, tensorContext, withState } from '../../../src/meth
 import type { PrunerDefinition } from '../../../src/methods/definitions.ts';
 import { MethodStates } from '../../../src/methods/method-states.ts';
 import { areFinite } from '../../../src/sum/fixed-point.ts';
+import { countBelow } from '../../../src/support/count-below.ts';
 import type { Pruner } from './pruner.ts';
 
 /** Builds a pruner from its public definition, which sees only the weight matrices. */
@@ -35,8 +36,27 @@ export function prunerFrom<State>(definition: PrunerDefinition<string, State>, s
         writeScores(parameters, into) {
           for (const { low, high, slot } of kernels)
             into.set(definition.score(parameters.slice(low, high), slot.context), low);
+          const scores = kernels.map(({ low, high }) => into.subarray(low, high));
+          for (const ranked of definition.scope === 'tensor' ? scores.map((each) => [each]) : [scores])
+            if (ranked.some((each) => each.some((score) => score < 0))) replaceByRanks(ranked);
         },
       };
     },
   };
+}
+
+/**
+ * Pruning compares magnitudes, so signed scores become the reciprocals of their ranks. Adding a constant would also keep
+ * their order, but thresholds and hysteresis are relative, and could then no longer tell close scores apart.
+ */
+function replaceByRanks(tensors: readonly Float32Array[]): void {
+  const sorted = new Float32Array(tensors.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const scores of tensors) {
+    sorted.set(scores, at);
+    at += scores.length;
+  }
+  sorted.sort();
+  for (const scores of tensors)
+    for (let i = 0; i < scores.length; i++) scores[i] = 1 / (sorted.length - countBelow(sorted, scores[i]!));
 }
