@@ -12,7 +12,6 @@ import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import type { Coordinator } from '../strategies/coordinator.ts';
-import { ownOuterStep } from '../strategies/own-outer-step.ts';
 import { PlainRule } from '../strategies/plain-rule.ts';
 import type { PinnedStrategy } from '../strategies/strategy.ts';
 import { PartitionCursor } from '../sync/partition-cursor.ts';
@@ -30,9 +29,6 @@ interface RoundSteps {
   mask: Upload['mask'];
 }
 
-/** An update, and what the strategy has taken from the residual for it. They differ by an outer optimizer's step. */
-type RoundUpdate = EncodedUpdate & { readonly taken: Delta };
-
 /** The rounds of a pinned plan or a baseline. Each applies the received updates, trains by the `PlainRule`, and publishes. */
 export class PinnedRounds implements Rounds {
   readonly engine: Engine;
@@ -49,8 +45,6 @@ export class PinnedRounds implements Rounds {
   #selector: ResidualSelector | undefined;
   /** Whether a snapshot has discarded the residual since the last round. */
   #hasLostResidual = false;
-  /** The rounds of a collective strategy since this process started. */
-  #turn = 0;
   /** The last update, until the learner has masked its momentum. */
   #masked: Delta | undefined;
 
@@ -91,21 +85,23 @@ export class PinnedRounds implements Rounds {
   async join(hooks: StartupHooks, signal: AbortSignal): Promise<void> {
     this.#learner.host.addListener({ onDiscarded: () => (this.#hasLostResidual = true) });
     await this.engine.join(hooks, signal);
-    await this.#coordinator.begin?.();
   }
 
   async train(wait: Omit<WaitOptions, 'isBlocked'>): Promise<void> {
     const { rounds, node, checkpoints } = this.engine;
-    const { counters } = node.metrics;
-    const bound = { ...wait, isBlocked: () => this.#coordinator.isBlocking ?? false };
-    counters.blocked(await rounds.wait(bound));
+    const coordinator = this.#coordinator;
+    const isCollective = coordinator.turn !== undefined;
+    coordinator.prepareRound?.();
+    await this.#wait(wait);
+    // The other peers of a group would not take part in another round.
+    if (isCollective && wait.isOver()) return;
     await rounds.absorb(node.exchange.catchUp.ready);
     if (this.#hasLostResidual) await this.#learner.call('reset');
     this.#hasLostResidual = false;
     await this.#round();
+    if (isCollective) await this.#completeRound(wait);
     await checkpoints.saveIfDue();
-    if (this.#strategy.isCollective) counters.blocked(await rounds.wait(bound));
-    this.#coordinator.throwIfFailed?.();
+    coordinator.throwIfFailed?.();
   }
 
   async finish(options: FinishOptions): Promise<Completeness> {
@@ -128,6 +124,30 @@ export class PinnedRounds implements Rounds {
     return this.engine.leave(reason, true);
   }
 
+  async #wait(wait: Omit<WaitOptions, 'isBlocked'>): Promise<void> {
+    const { rounds, node } = this.engine;
+    node.metrics.counters.blocked(
+      await rounds.wait({ ...wait, isBlocked: () => this.#coordinator.isBlocking ?? false }),
+    );
+    this.#coordinator.throwIfFailed?.();
+  }
+
+  /** Waits for the sum of a round, and applies it, so that a checkpoint's weights match its outer optimizer's state. */
+  async #completeRound(wait: Omit<WaitOptions, 'isBlocked'>): Promise<void> {
+    const { rounds, node } = this.engine;
+    const coordinator = this.#coordinator;
+    await this.#wait(wait);
+    while (coordinator.unsummed && !wait.isOver()) {
+      coordinator.prepareRound?.();
+      await this.#wait(wait);
+      await rounds.absorb();
+      if (!coordinator.unsummed) break;
+      await this.#send(coordinator.unsummed, node.split.contributing());
+      await this.#wait(wait);
+    }
+    if (rounds.hasUnapplied) await rounds.absorb();
+  }
+
   async #round(): Promise<void> {
     const learner = this.#learner;
     const { rounds, node } = this.engine;
@@ -138,30 +158,30 @@ export class PinnedRounds implements Rounds {
     const samples = localSteps * this.#init.config.batchSize;
     const part = { partition: this.#nextPartition(partitions), partitions, samples: node.metrics.swarm.own + samples };
     const round: RoundSteps = { loss: 0, computeMs: 0, mask: null };
-    let outcome: { update: RoundUpdate; discarded?: string };
+    let outcome: { update: EncodedUpdate; discarded?: string };
     try {
       await this.#takeSteps(conditions.members, round);
-      outcome = { update: await this.#encode(part, round.mask, beganMs, conditions.members) };
+      outcome = { update: await this.#encode(part, round.mask, beganMs) };
       learner.guard.accepted();
     } catch (error) {
       const discarded = await learner.recover(error);
       this.#rule.reset();
       // The update is zero now, but the peers of a synchronous strategy wait for one frame per round.
-      outcome = { update: await this.#encode(part, round.mask, beganMs, conditions.members), discarded };
+      outcome = { update: await this.#encode(part, round.mask, beganMs), discarded };
     }
     const { update, ...discarded } = outcome;
     const harmful = await learner.findHarmful(round.loss, samples);
     if (harmful !== null) node.exchange.expulsions!.accuse(harmful);
     const pausedMs = Math.max(0, this.#clock.nowMs() - beganMs - round.computeMs);
     rounds.end({ ...round, ...discarded, samples, localSteps, pausedMs, lookahead: this.#rule.label });
-    await this.#publish(update);
+    await this.#publish(update, conditions.members);
   }
 
   /** Peers cycle through the partitions at different offsets, so that the swarm updates all of them in every round. */
   #nextPartition(partitions: number): number {
     const { shard, metrics } = this.engine.node;
     // A collective sums one partition of all peers at a time.
-    if (this.#strategy.isCollective) return this.#turn++ % partitions;
+    if (this.#coordinator.turn !== undefined) return this.#coordinator.turn % partitions;
     if (this.#cursor === null) return (metrics.counters.rounds + shard.number) % partitions;
     const next = this.#cursor.peek(partitions);
     this.#cursor.take(next, (shard.number / this.#init.config.peers) % 1);
@@ -175,9 +195,13 @@ export class PinnedRounds implements Rounds {
     const { config, compression } = this.#init;
     const { rounds, node } = this.engine;
     const { isShared, addsUp = isShared, isIsolated } = this.#strategy;
-    const { localSteps } = rounds.plan;
+    const { localSteps, partitions } = rounds.plan;
     const { labelSkew, hasLossProbe } = learner.traits;
-    rule.beginRound({ members, localSteps, labelSkew, delayRounds: node.metrics.delays.delayRounds() });
+    // In lockstep, every update arrives before the next round, however long that takes.
+    const delayRounds = this.isLockstep ? 1 : node.metrics.delays.delayRounds();
+    // A single step from the shared weights has nothing of the other peers to anticipate.
+    const isAhead = !this.isLockstep || localSteps * partitions > 1;
+    rule.beginRound({ members: isAhead ? members : 1, localSteps, labelSkew, delayRounds });
     const { weight, peers } = isShared ? node.sites.share(members) : { weight: 1, peers: members };
     const contribution = weight * contributionFactor(addsUp ? config.exchange.contribution : 'sum', peers, localSteps);
     const swarmSamples = node.metrics.swarm.samples();
@@ -212,7 +236,7 @@ export class PinnedRounds implements Rounds {
   }
 
   /** Throws TRAINING_DIVERGED if the update must not be published. */
-  #encode(part: UpdatePart, mask: Uint8Array | null, beganMs: number, members: number): Promise<RoundUpdate> {
+  #encode(part: UpdatePart, mask: Uint8Array | null, beganMs: number): Promise<EncodedUpdate> {
     const {
       config,
       shard: { number: shard },
@@ -240,9 +264,7 @@ export class PinnedRounds implements Rounds {
       states,
     };
     return rounds.exclusively(async () => {
-      const own = clipUpdate(this.#strategy.encode(planned), range, config);
-      const step = this.#coordinator.ownOuterStep;
-      const update = { ...part, ...(step ? ownOuterStep(step, own, planned, members) : own), taken: own.delta };
+      const update = { ...part, ...clipUpdate(this.#strategy.encode(planned), range, config) };
       // An update that never reaches another peer needs no check.
       if (!this.#strategy.isIsolated) await guard.check(update.delta, part.partitions);
       return { ...update, ...this.#age.measure(accumulator, update, { beganMs, nowMs: this.#clock.nowMs() }, mask) };
@@ -250,16 +272,30 @@ export class PinnedRounds implements Rounds {
   }
 
   /** Moves an update from the residual to the shared sum, and sends it. */
-  async #publish({ taken: delta, ...update }: RoundUpdate): Promise<void> {
-    const { host, traits } = this.#learner;
+  async #send(update: EncodedUpdate, members: number): Promise<void> {
+    const { host } = this.#learner;
     const { rounds, uplink } = this.engine;
-    const { isShared, isCollective } = this.#strategy;
+    const { isShared } = this.#strategy;
+    const coordinator = this.#coordinator;
     await rounds.exclusively(async () => {
-      if (!isShared) host.accumulator.publish(delta);
-      const bytes = uplink.send(isShared ? (await host.publish([update], !isCollective))[0]! : null);
+      if (!isShared) host.accumulator.publish(update.delta);
+      const staged = coordinator.stage?.(update, members) ?? update;
+      // The receivers of a sum cannot tell the updates apart, so they could not check a fingerprint.
+      const bytes = uplink.send(isShared ? (await host.publish([staged], coordinator.turn === undefined))[0]! : null);
       if (this.#cursor !== null) uplink.settle(bytes, this.#clock.nowMs());
     });
+  }
+
+  /** Sends the update of a round, and adjusts the residual, the lookahead and the learner's momentum to that. */
+  async #publish(update: EncodedUpdate, members: number): Promise<void> {
+    const { host, traits } = this.#learner;
+    const { rounds } = this.engine;
+    const { errorFeedback = 1 } = this.#strategy;
+    const { delta, partition, partitions } = update;
+    await this.#send(update, members);
     this.#rule.published(delta);
+    if (errorFeedback < 1)
+      this.#rule.decay(partitionRange(partition, partitions, host.accumulator.size), errorFeedback);
     const isSparse = delta.positions !== null && rounds.plan.density <= SPARSE_DENSITY;
     if (isSparse && this.#rule.masksMomentum) this.#masked = delta;
     if (traits.hasOnPublished) await this.#learner.call('published', { delta, isSparse });

@@ -12,6 +12,8 @@ const MAX_LEAD = 16;
 
 /** Estimates how many samples all peers together have trained on. Schedules and limits follow this count. */
 export class SwarmClock {
+  /** The count that peers in lockstep have agreed on, which replaces the estimate. */
+  agreed: number | null = null;
   readonly #members: Members;
 
   readonly #limitSamples: number;
@@ -70,6 +72,7 @@ export class SwarmClock {
   }
 
   samples(): number {
+    if (this.agreed !== null) return this.agreed;
     const { count, sum, best, next } = this.#totals();
     const most = capOf(count, next);
     // Only the highest count can exceed the cap.

@@ -5,27 +5,29 @@ import { tensorValuesCodec } from '../../src/codecs/tensor-values.ts';
 import { peerRandom, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { tensorContext, withState } from '../../src/methods/contexts.ts';
 import type { SparseUpdate, StrategyContext, StrategyDefinition } from '../../src/methods/definitions.ts';
-import { MethodStates } from '../../src/methods/method-states.ts';
-import { addInUnits, type Range } from '../../src/sum/delta.ts';
+import { loadSlots, type MethodSlot, MethodStates, saveSlots } from '../../src/methods/method-states.ts';
+import { addInUnits, partitionRange, type Range } from '../../src/sum/delta.ts';
 import { fixedPointUnit, fixedPointValues } from '../../src/sum/fixed-point.ts';
 import { type Placed, tensorSlices } from '../../src/sum/tensor-layout.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import type { CodedDelta } from '../accumulator/update-frames.ts';
 import { allEntries } from './all-entries.ts';
-import { OUTER_OPTIMIZER, reducingBy } from './collective.ts';
-import type { OuterStep } from './coordinator.ts';
+import { reducingBy } from './collective.ts';
+import type { OuterOptimizer } from './coordinator.ts';
 import type { PinnedStrategy, PlannedPart } from './strategy.ts';
+
+/** Begins the keys of an outer optimizer in `MethodStates`. */
+const OUTER_OPTIMIZER = 'outer optimizer';
 
 /** The result holds the state of `compress`, so each peer needs its own if the definition has that function. */
 export function strategyFrom(definition: StrategyDefinition): PinnedStrategy {
   const { localSteps = 1, partitions = 1, parameters, compress, outerOptimizer } = definition;
   const { synchronous = outerOptimizer !== undefined } = definition;
-  // Without an outer optimizer, compressed updates need not be summed by round, and take the usual feeds.
-  const isCollective = synchronous && (compress === undefined || outerOptimizer !== undefined);
   const compressor = compress && new Compressor(definition);
   return {
     isShared: true,
-    isCollective,
+    isCollective: synchronous,
+    errorFeedback: Number(definition.errorFeedback ?? 1),
     settable: [
       'localSteps',
       'partitions',
@@ -39,19 +41,18 @@ export function strategyFrom(definition: StrategyDefinition): PinnedStrategy {
     fixed: {
       density: 1,
       warmup: [],
-      ...(synchronous && { staleness: 1 }),
-      ...(isCollective && { topology: 'direct' }),
+      ...(synchronous && { staleness: 1, topology: 'direct' }),
     },
     ...(parameters && { parameters }),
     settings:
       ({ exchange: { localSteps, partitions } }) =>
       () => ({ localSteps, partitions, density: compressor?.density ?? 1 }),
     // A reduction sums fixed-point integers.
-    encode: (part) => compressor?.encode(part) ?? allEntries(part, isCollective ? denseInt32Codec : denseFp32Codec),
-    ...(isCollective && {
+    encode: (part) => compressor?.encode(part) ?? allEntries(part, synchronous ? denseInt32Codec : denseFp32Codec),
+    ...(synchronous && {
       createCoordinator: reducingBy(
         compress ? 'gather' : 'ring',
-        outerOptimizer && ((config, states) => outerStepOf(definition, config, states)),
+        outerOptimizer && ((config, states) => outerOptimizerOf(definition, config, states)),
       ),
     }),
   };
@@ -90,10 +91,12 @@ class Compressor {
       const result = this.#definition.compress!(entries, this.#contexts.next(slice));
       if (result === null) continue;
       const sent = 'indices' in result ? (result as Required<SparseUpdate>) : { indices: null, values: result };
-      for (let i = 0; i < sent.values!.length; i++) {
+      // The codecs round halves differently, and the result must not depend on which one is smaller.
+      const rounded = fixedPointValues(sent.values as Float32Array, unit);
+      for (let i = 0; i < rounded.length; i++) {
         const position = low + (sent.indices?.[i] ?? i);
-        values[position] = sent.values![i]!;
-        if (Math.abs(values[position]) >= unit / 2 && mask?.[position] !== 0) positions[count++] = position;
+        values[position] = rounded[i]! * unit;
+        if (rounded[i] !== 0 && mask?.[position] !== 0) positions[count++] = position;
       }
     }
     const encodeWith = (codec: typeof tensorValuesCodec) => ({
@@ -107,18 +110,32 @@ class Compressor {
   }
 }
 
-function outerStepOf(definition: StrategyDefinition, config: SwarmConfig, states: MethodStates): OuterStep {
+function outerOptimizerOf(definition: StrategyDefinition, config: SwarmConfig, states: MethodStates): OuterOptimizer {
+  const { layout, exchange } = config;
   const contexts = new SliceContexts(definition, config, OUTER_OPTIMIZER, seededRandom(config.seed), states);
-  return (sum, range, parts = 1) => {
-    const unit = parts * fixedPointUnit(config.exchange.latticeBits);
-    for (const slice of tensorSlices(config.layout, range)) {
-      const values = sum.subarray(slice.low - range.low, slice.high - range.low);
-      const update = new Float32Array(values.length);
-      addInUnits(update, { positions: null, offset: 0, values }, unit);
-      values.set(fixedPointValues(definition.outerOptimizer!(update, contexts.next(slice)) as Float32Array, unit));
-    }
+  const allSlots = () =>
+    Array.from({ length: exchange.partitions }, (_, index) => partitionRange(index, exchange.partitions, layout.size))
+      .flatMap((range) => [...tensorSlices(layout, range)])
+      .map((slice) => contexts.slot(slice));
+  return {
+    step(sum, range, parts = 1) {
+      const unit = parts * fixedPointUnit(exchange.latticeBits);
+      for (const slice of tensorSlices(layout, range)) {
+        const values = sum.subarray(slice.low - range.low, slice.high - range.low);
+        const update = new Float32Array(values.length);
+        addInUnits(update, { positions: null, offset: 0, values }, unit);
+        values.set(fixedPointValues(definition.outerOptimizer!(update, contexts.next(slice)) as Float32Array, unit));
+      }
+    },
+    save() {
+      const slots = allSlots();
+      return { state: saveSlots(slots), calls: slots.reduce((sum, { round }) => sum + round, 0) };
+    },
+    load: (state) => loadSlots(allSlots(), state),
   };
 }
+
+type Slice = Range & { readonly tensor: Placed };
 
 /** The contexts of one function of a strategy on one peer, for each part of a tensor that a partition holds. */
 class SliceContexts {
@@ -137,12 +154,15 @@ class SliceContexts {
     this.#states = states;
   }
 
-  next({ tensor, low, high }: Range & { readonly tensor: Placed }): StrategyContext {
-    const { exchange, peers } = this.#config;
-    const slot = this.#states.slot(`${this.#name} ${low}`, () => {
-      const context = tensorContext(this.#definition, exchange, tensor, this.#random.fork(low));
+  slot({ tensor, low, high }: Slice): MethodSlot {
+    return this.#states.slot(`${this.#name} ${low}`, () => {
+      const context = tensorContext(this.#definition, this.#config.exchange, tensor, this.#random.fork(low));
       return withState(this.#definition, high - low, context);
     });
-    return { ...slot.context, offset: low - tensor.offset, round: slot.round++, peers };
+  }
+
+  next(slice: Slice): StrategyContext {
+    const slot = this.slot(slice);
+    return { ...slot.context, offset: slice.low - slice.tensor.offset, round: slot.round++, peers: this.#config.peers };
   }
 }

@@ -1,11 +1,11 @@
 import { addScaled, toCorrection } from '../../src/kernels/elementwise.ts';
-import { addInUnits, type Delta } from '../../src/sum/delta.ts';
+import { addInUnits, type Delta, type Range } from '../../src/sum/delta.ts';
 import { areFinite, diverged } from '../../src/sum/fixed-point.ts';
 import type { Accumulator } from '../accumulator/accumulator.ts';
 import { type LookaheadConditions, type LookaheadForm, lookaheadOf } from './lookahead.ts';
 
 /**
- * The learning rule of the pinned plans and the baselines. Nothing is damped, and the residual does not decay:
+ * The learning rule of the pinned plans and the baselines. Nothing is damped:
  *
  *     weights   = S * unit + c * residual        # or c * recent
  *     residual += (the weights after the steps - weights) / c
@@ -76,6 +76,12 @@ export class PlainRule {
   /** Call after `delta` has moved from the residual to the shared sum. */
   published(delta: Delta): void {
     if (this.#recent !== null) addInUnits(this.#recent, delta, -this.#accumulator.unit);
+  }
+
+  /** Keeps only a fraction of the residual in a range. */
+  decay({ low, high }: Range, kept: number): void {
+    const residual = this.#accumulator.residual.subarray(low, high);
+    addScaled(residual, residual, kept - 1);
   }
 
   /** Call after the residual has been discarded. */

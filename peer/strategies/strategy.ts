@@ -45,7 +45,7 @@ interface StrategyTraits {
   readonly isShared: boolean;
   /** Whether each peer trains entirely on its own, so that its weights never affect another peer. */
   readonly isIsolated?: boolean;
-  /** Whether peers reduce their updates to one sum after every round. If so, updates carry no fingerprint. */
+  /** Whether peers sum their updates after every round. */
   readonly isCollective?: boolean;
   /** Whether the strategy works with `exchange.untrusted`. */
   readonly allowsUntrusted?: boolean;
@@ -73,6 +73,8 @@ export interface PinnedStrategy extends StrategyTraits {
   readonly addsUp?: boolean;
   /** Overrides `exchange.lookahead`. */
   readonly lookahead?: ExchangeConfig['lookahead'];
+  /** The fraction of what an update omits from its partition that stays in the residual. Defaults to 1. */
+  readonly errorFeedback?: number;
   /** Selects and encodes values from a partition of the residual, which it leaves unchanged. */
   encode(part: PlannedPart): CodedDelta;
   /** Returns the pinned plan. */

@@ -9,7 +9,7 @@ export interface AllReduceInput {
   readonly channels: ReduceChannels;
   /** All participants, in the same order on every peer. */
   readonly peers: readonly PeerName[];
-  /** Number of all-reduces completed before this one. */
+  /** Number of rounds that the swarm completed before this one. */
   readonly turn: number;
   readonly own: Int32Array;
   readonly share: Contribution;

@@ -2,16 +2,27 @@ import * as z from 'zod';
 import { readIntegers } from '../../src/codecs/dense.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
-import { countField, decodeTuple, listField, originField } from '../tuples.ts';
+import { countField, decodeTuple, hexField, listField, originField } from '../tuples.ts';
 
 /** The all-reduce protocol. Messages flow one way, from the peer that opens the channel. */
-export const REDUCE_PROTOCOL = '/murmuration/reduce/1';
+export const REDUCE_PROTOCOL = '/murmuration/reduce/2';
 
 /** Upper bounds on the fixed overhead of a message and on the size of one contribution record. */
 const ENVELOPE_BYTES = 64;
 const SHARE_BYTES = 192;
 const BYTES_PER_ENTRY = 4;
+
+export const GROUP_KEY_BYTES = 16;
+
+/** The group that a peer wants to train in. It forms once all of its peers propose the same. */
+export interface Proposal {
+  /** Grows with each search for a group. A peer adopts the highest number that it sees. */
+  readonly attempt: number;
+  /** The digest of the group's peers and of the sender's updates, or null if the sender has given up on this attempt. */
+  readonly key: string | null;
+}
 
 /** The metadata that a peer sends with its vector. */
 export interface Contribution {
@@ -22,7 +33,7 @@ export interface Contribution {
 
 /** One all-reduce message: a chunk of the partial sum, and the contributors that the receiver may not know yet. */
 export interface ReduceChunk {
-  /** Number of all-reduces that the sender completed before this one. */
+  /** Number of rounds that the swarm completed before this one. */
   readonly turn: number;
   readonly step: number;
   readonly shares: readonly Contribution[];
@@ -31,7 +42,7 @@ export interface ReduceChunk {
 
 /** The run parameters that limit the size of a message. */
 export interface ChunkBounds {
-  /** Number of peers in the run. */
+  /** The most peers in a group. */
   readonly peers: number;
   /** Number of model parameters. */
   readonly size: number;
@@ -42,8 +53,21 @@ export function encodeChunk({ turn, step, shares, values }: ReduceChunk): Uint8A
   return packTuple([turn, step, contributions, bytesOfEntries(values)]);
 }
 
-/** Decodes a message. Returns null if the payload is not a whole number of integers. Throws MESSAGE_INVALID. */
-export function decodeChunk(bytes: Uint8Array, bounds: ChunkBounds): ReduceChunk | null {
+export function encodeProposal({ attempt, key }: Proposal): Uint8Array {
+  return packTuple([attempt, key === null ? null : Buffer.from(key, 'hex')]);
+}
+
+const proposalSchema = z.tuple([countField, hexField(GROUP_KEY_BYTES).nullable()]);
+/** The first byte of a msgpack list of two. */
+const PROPOSAL_TAG = 0x92;
+
+/** Throws MESSAGE_INVALID. */
+export function decodeMessage(bytes: Uint8Array, bounds: ChunkBounds): Proposal | ReduceChunk {
+  const message = 'all-reduce message';
+  if (bytes[0] === PROPOSAL_TAG) {
+    const [attempt, key] = decodeTuple(message, bytes, proposalSchema, ENVELOPE_BYTES, 3);
+    return { attempt, key };
+  }
   const schema = z.tuple([
     countField,
     countField,
@@ -51,15 +75,11 @@ export function decodeChunk(bytes: Uint8Array, bounds: ChunkBounds): ReduceChunk
     z.instanceof(Uint8Array),
   ]);
   const tokens = 5 + 3 * bounds.peers;
-  const [turn, step, contributions, payload] = decodeTuple(
-    'all-reduce message',
-    bytes,
-    schema,
-    maxChunkBytes(bounds),
-    tokens,
-  );
+  const [turn, step, contributions, payload] = decodeTuple(message, bytes, schema, maxChunkBytes(bounds), tokens);
   const values = readIntegers(payload);
-  return values && { turn, step, shares: contributions.map(([origin, samples]) => ({ origin, samples })), values };
+  if (values === null)
+    throw new MurmurError({ code: 'MESSAGE_INVALID', message, field: 'values', problem: 'are not whole integers' });
+  return { turn, step, shares: contributions.map(([origin, samples]) => ({ origin, samples })), values };
 }
 
 export function maxChunkBytes({ peers, size }: ChunkBounds): number {

@@ -48,6 +48,8 @@ export class UpdateSource {
   readonly progress = new Notifier();
   /** Notified when a subscriber confirms that updates have arrived. */
   readonly receipts = new Notifier();
+  /** The number of subscriptions so far, including those that have ended. */
+  subscriptionsOpened = 0;
   /** Who has sent the latest receipt, and the low 32 bits of that peer's clock at the time. */
   latestReceipt: { readonly peer: PeerName; readonly timestamp: number } | null = null;
 
@@ -181,6 +183,7 @@ export class UpdateSource {
     try {
       this.#enforceSubscriptionLimit(channel.remote);
       this.#subscriptions.add(subscription);
+      this.subscriptionsOpened++;
       await subscription.run();
     } catch (error) {
       channel.abort();

@@ -57,8 +57,13 @@ export interface StrategyDefinition<Parameter extends string = string, State = u
   /** Whether peers wait for each other after each round. Defaults to whether there is an outer optimizer. */
   readonly synchronous?: boolean;
   /**
+   * Whether the residual keeps what `compress` has not sent. A number from 0 to 1 keeps that fraction after each round.
+   * Defaults to true.
+   */
+  readonly errorFeedback?: boolean | number;
+  /**
    * Returns what to send of a tensor: a value for every entry, some entries, or null for nothing. The difference stays
-   * in the residual. By default, the whole residual is sent.
+   * in the residual, as far as `errorFeedback` allows. By default, the whole residual is sent.
    *
    * @param residual A copy of this peer's unsent weight changes, which the function may modify.
    */
@@ -82,7 +87,7 @@ export interface PrunerDefinition<Parameter extends string = string, State = unk
   /** Called after each backward pass. It must not modify or keep the arrays. */
   update?(weights: Float32Array, gradient: Float32Array, context: StatefulContext<Parameter, State>): void;
   /**
-   * Returns a non-negative score for each weight. The lowest scores are pruned.
+   * Returns a score for each weight, which may be negative. The lowest scores are pruned.
    *
    * @param weights A copy of the unpruned weights, which the function may modify.
    */

@@ -12,10 +12,9 @@ export interface MethodSlot<State = unknown> {
   round: number;
 }
 
-const savedSchema = z.map(
-  z.string(),
-  z.object({ state: z.unknown(), round: z.int().min(0), position: z.array(z.int32()).length(4) }),
-);
+const slotSchema = z.object({ state: z.unknown(), round: z.int().min(0), position: z.array(z.int32()).length(4) });
+type SavedSlot = z.infer<typeof slotSchema>;
+const savedSchema = z.map(z.string(), slotSchema);
 
 /** The states of one peer's methods, with their counters and random generators, in a form that checkpoints can store. */
 export class MethodStates {
@@ -32,21 +31,11 @@ export class MethodStates {
     return this.#slots.get(key) as MethodSlot<State>;
   }
 
-  /** Whether a restored state, whose key has this prefix, is still waiting for its slot. */
-  hasPending(prefix: string): boolean {
-    return [...this.#pending.keys()].some((key) => key.startsWith(prefix));
-  }
-
   /** Returns no bytes if there is no state. Throws CONFIG_INVALID. */
   save(): Uint8Array {
     const saved = new Map(this.#pending);
-    for (const [key, { context, round }] of this.#slots)
-      saved.set(key, { state: context.state, round, position: positionOf(context.random) });
-    try {
-      return saved.size === 0 ? new Uint8Array() : serialize(saved);
-    } catch (error) {
-      throw configError('createState', `the state cannot be saved (${error})`, 'keep only arrays and plain data in it');
-    }
+    for (const [key, slot] of this.#slots) saved.set(key, savedOf(slot));
+    return saved.size === 0 ? new Uint8Array() : serializeStates(saved);
   }
 
   /** Throws MESSAGE_INVALID. */
@@ -66,8 +55,51 @@ export class MethodStates {
     const [slot, saved] = [this.#slots.get(key)!, this.#pending.get(key)];
     if (saved === undefined) return;
     this.#pending.delete(key);
-    slot.context = { ...slot.context, state: saved.state, random: resumedAt(slot.context.random, saved.position) };
-    slot.round = saved.round;
+    resume(slot, saved);
+  }
+}
+
+/** Serializes some slots for another peer. Throws CONFIG_INVALID. */
+export function saveSlots(slots: readonly MethodSlot[]): Uint8Array {
+  return serializeStates(slots.map(savedOf));
+}
+
+/** Replaces the contents of slots with another peer's. Throws MESSAGE_INVALID, and then changes nothing. */
+export function loadSlots(slots: readonly MethodSlot[], bytes: Uint8Array): void {
+  const invalid = (problem: string) =>
+    new MurmurError({ code: 'MESSAGE_INVALID', message: 'outer optimizer', field: 'state', problem });
+  let saved: SavedSlot[];
+  try {
+    saved = z.array(slotSchema).length(slots.length).parse(deserialize(bytes));
+  } catch {
+    throw invalid('is corrupt');
+  }
+  if (!slots.every(({ context }, index) => fits(saved[index]!.state, context.state)))
+    throw invalid('does not have the form that createState returns');
+  for (const [index, slot] of slots.entries()) resume(slot, saved[index]!);
+}
+
+/** A method can change the contents of its state, but neither its type nor the length of a typed array. */
+function fits(state: unknown, own: unknown): boolean {
+  const { toString: typeOf } = Object.prototype;
+  if (typeOf.call(state) !== typeOf.call(own)) return false;
+  return !ArrayBuffer.isView(own) || (state as ArrayBufferView).byteLength === own.byteLength;
+}
+
+function savedOf({ context, round }: MethodSlot): SavedSlot {
+  return { state: context.state, round, position: [...positionOf(context.random)] };
+}
+
+function resume(slot: MethodSlot, { state, round, position }: SavedSlot): void {
+  slot.context = { ...slot.context, state, random: resumedAt(slot.context.random, position) };
+  slot.round = round;
+}
+
+function serializeStates(saved: unknown): Uint8Array {
+  try {
+    return serialize(saved);
+  } catch (error) {
+    throw configError('createState', `the state cannot be saved (${error})`, 'keep only arrays and plain data in it');
   }
 }
 

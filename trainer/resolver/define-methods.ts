@@ -52,6 +52,9 @@ const kinds = {
       localSteps: exchangeSchema.shape.localSteps.optional(),
       partitions: exchangeSchema.shape.partitions.optional(),
       synchronous: z.boolean().optional(),
+      errorFeedback: z
+        .union([z.boolean(), z.number().min(0).max(1)], 'expected true, false or a number from 0 to 1')
+        .optional(),
       createState: callable.optional(),
       compress: callable.optional(),
       outerOptimizer: callable.optional(),

@@ -1,4 +1,5 @@
 import { parameterValues } from '../../../src/methods/parameters.ts';
+import { reducingBy } from '../collective.ts';
 import { partial } from '../partial.ts';
 import type { PinnedStrategy } from '../strategy.ts';
 
@@ -6,9 +7,11 @@ import type { PinnedStrategy } from '../strategy.ts';
 const DGC_WARMUP = [0.25, 0.0625, 0.015625, 0.004];
 const DGC_PARAMETERS = { warmupFraction: { default: 0.05, min: 0, max: 1 } };
 
+const gathered: PinnedStrategy = { ...partial, isCollective: true, createCoordinator: reducingBy('gather') };
+
 /** Deep Gradient Compression: after every step, peers synchronously exchange the top 0.1% of their residuals. */
 export const dgc: PinnedStrategy = {
-  ...partial,
+  ...gathered,
   settable: ['density', 'contribution'],
   defaults: { density: 0.001 },
   fixed: { localSteps: 1, partitions: 1, warmup: [], lookahead: 0, staleness: 1 },
@@ -26,7 +29,7 @@ export const dgc: PinnedStrategy = {
 
 /** SparseLoCo: peers take many local steps from the same weights, then synchronously exchange top-k updates. */
 export const sparseLoCo: PinnedStrategy = {
-  ...partial,
+  ...gathered,
   settable: ['localSteps', 'density'],
   defaults: { localSteps: 30, density: 64 / 4096 },
   fixed: {

@@ -12,6 +12,8 @@ export const allReduce: PinnedStrategy = {
   isCollective: true,
   createCoordinator: reducingBy('ring'),
   fixed: { ...dense.fixed, topology: 'direct' },
+  // Every gradient is computed at the shared weights, without the residual's rounding errors.
+  lookahead: 0,
   // The reduction sums fixed-point integers.
   encode: (part) => allEntries(part, denseInt32Codec),
 };

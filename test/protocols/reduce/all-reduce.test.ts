@@ -2,7 +2,8 @@ import { setMaxListeners } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import type { Network } from '../../../protocols/network.ts';
 import { type AllReduceAlgorithm, allReduceAlgorithms } from '../../../protocols/reduce/all-reduce.ts';
-import { encodeChunk, REDUCE_PROTOCOL } from '../../../protocols/reduce/messages.ts';
+import { startGroup } from '../../../protocols/reduce/group-start.ts';
+import { encodeChunk, encodeProposal, REDUCE_PROTOCOL } from '../../../protocols/reduce/messages.ts';
 import { ReduceChannels } from '../../../protocols/reduce/reduce-channels.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { SimulatedWorld } from '../../support/simulated-world.ts';
@@ -17,6 +18,8 @@ interface Node {
 }
 
 const bounds = { peers: 8, size: SIZE, admits: async () => true };
+
+const proposal = { attempt: 1, key: '07'.repeat(16) };
 
 /** Sets up fully connected peers, each with its own vector. */
 async function meet(world: SimulatedWorld, count: number): Promise<Node[]> {
@@ -33,6 +36,13 @@ async function meet(world: SimulatedWorld, count: number): Promise<Node[]> {
     const vector = Int32Array.from({ length: SIZE }, () => random.below(2 ** 20) - 2 ** 19);
     nodes.push({ name, network, channels, vector });
   }
+  const names = nodes.map(({ name }) => name);
+  for (const { name, channels } of nodes)
+    channels.propose(
+      proposal,
+      names.filter((other) => other !== name),
+    );
+  await world.pass(500);
   return nodes;
 }
 
@@ -121,12 +131,52 @@ describe.each(['ring', 'server'] as const)('%s all-reduce', (kind) => {
   });
 });
 
+test('a chunk of an earlier group is dropped', async () => {
+  const world = new SimulatedWorld();
+  await world.run(async () => {
+    const nodes = await meet(world, 2);
+    const [a, b] = nodes as [Node, Node];
+    await a.channels.send(b.name, { turn: 0, step: 0, shares: [], values: new Int32Array(SIZE) });
+    a.channels.propose({ ...proposal, attempt: 2 }, [b.name]);
+    b.channels.propose({ ...proposal, attempt: 2 }, [a.name]);
+    await world.pass(500);
+    for (const { total } of await Promise.all(sumOf('ring', nodes)))
+      expect(total).toEqual(a.vector.map((value, at) => value + b.vector[at]!));
+  });
+});
+
+test('a new group gets the state that is furthest ahead, unless that is too large', async () => {
+  const world = new SimulatedWorld();
+  await world.run(async () => {
+    const nodes = await meet(world, 3);
+    const peers = nodes.map(({ name }) => name);
+    const ahead = Uint8Array.from({ length: 10 * SIZE + 1 }, (_, at) => at % 251);
+    const start = (maxStateBytes: number) =>
+      nodes.map(({ name, channels }, index) => {
+        const own = {
+          turn: index,
+          absentSamples: 5 - index,
+          calls: index % 2,
+          state: index === 1 ? ahead : ahead.slice(1),
+        };
+        const share = { origin: originOf(name), samples: 1 };
+        return startGroup({ channels, peers, share, signal: never }, own, maxStateBytes);
+      });
+    const starts = await Promise.all(start(ahead.length));
+    expect(starts.map(({ state }) => state)).toEqual([ahead, null, ahead]);
+    for (const each of starts) expect(each).toMatchObject({ turn: 2, absentSamples: 5 });
+    for (const end of await Promise.allSettled(start(ahead.length - 1)))
+      expect(end).toMatchObject({ reason: { code: 'MESSAGE_INVALID' } });
+  });
+});
+
 const part = { turn: 0, step: 0, shares: [{ origin: originOf('rogue'), samples: 1 }], values: new Int32Array(SIZE) };
 
 test.each([
   ['of another sum', encodeChunk({ ...part, turn: 4 })],
   ['of another length', encodeChunk({ ...part, values: new Int32Array(9) })],
   ['with more peers than the run has', encodeChunk({ ...part, shares: Array(9).fill(part.shares[0]) })],
+  ['that is a proposal with a short key', encodeProposal({ attempt: 1, key: '07' })],
   ['that is none', Uint8Array.of(1, 2, 3)],
 ])('a chunk %s is rejected, and its sender is reported', async (_, message) => {
   const world = new SimulatedWorld();
@@ -138,9 +188,12 @@ test.each([
       channels.start();
     });
     const rogue = await world.connected('rogue', network);
+    channels.propose(proposal, []);
+    const channel = await rogue.open('honest', REDUCE_PROTOCOL, { maxMessageBytes: 100 });
+    await channel.send(encodeProposal(proposal));
+    await world.pass(500);
     const received = channels.receive('rogue', { turn: 0, step: 0, length: SIZE }, never);
     const end = expect(received).rejects.toMatchObject({ code: 'MESSAGE_INVALID' });
-    const channel = await rogue.open('honest', REDUCE_PROTOCOL, { maxMessageBytes: 100 });
     await channel.send(message);
     await end;
     expect(invalid).toEqual(['rogue']);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isStorable, MethodStates } from '../../../src/methods/method-states.ts';
+import { isStorable, loadSlots, type MethodSlot, MethodStates, saveSlots } from '../../../src/methods/method-states.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 
 const create = () => ({
@@ -29,4 +29,26 @@ test('corrupt bytes are refused', () => {
 test('only plain data can be stored', () => {
   expect([undefined, create().state, new Map([[1, [2]]])].every(isStorable)).toBe(true);
   expect([{ next: () => 1 }, new (class Counter {})()].some(isStorable)).toBe(false);
+});
+
+function slotOf(state: unknown, round = 0): MethodSlot {
+  return { round, context: { ...create(), random: seededRandom(round), state } };
+}
+
+test("another peer's slots replace the state, the round and the position of the generator", () => {
+  const [own, other] = [slotOf(new Float32Array(2)), slotOf(Float32Array.of(1, 2), 3)];
+  loadSlots([own], saveSlots([other]));
+  expect(own).toMatchObject({ round: 3, context: { state: Float32Array.of(1, 2) } });
+  expect(own.context.random.uniform()).toBe(other.context.random.uniform());
+});
+
+test.each([
+  ['is corrupt', Uint8Array.of(1, 2, 3)],
+  ['lacks a slot', saveSlots([])],
+  ['has another length', saveSlots([slotOf(new Float32Array(3), 1)])],
+  ['has another type', saveSlots([slotOf(null, 1)])],
+])('a state that %s is refused', (_, bytes) => {
+  const own = slotOf(new Float32Array(2));
+  expect(() => loadSlots([own], bytes)).toThrow(expect.objectContaining({ code: 'MESSAGE_INVALID' }));
+  expect(own.round).toBe(0);
 });

@@ -11,8 +11,10 @@ import { withoutSource } from '../../../src/methods/method-code.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { budgetOf } from '../../../trainer/compression/model/budget.ts';
 import { CompressedModel } from '../../../trainer/compression/model/compressed-model.ts';
+import { prunerFrom } from '../../../trainer/compression/pruners/defined.ts';
 import { swarmConfigOf } from '../../../trainer/learner/swarm-config-of.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
+import { topologyOf } from '../../../trainer/models/zoo.ts';
 import { defineStrategy } from '../../../trainer/resolver/define-methods.ts';
 import { resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
 import { manifestOf } from '../../../trainer/resolver/manifest.ts';
@@ -78,9 +80,31 @@ test.each([
   expect(message).toMatch(expected);
 });
 
+test.each(['global', 'tensor'] as const)(
+  'signed scores with the scope %s keep the highest, not the largest',
+  (scope) => {
+    const { layout } = modelSpecOf(topologyOf(perceptron(12)).topology);
+    const weights = noise(layout.size);
+    // One outlier must not blur the differences between the other scores.
+    weights[0] = -1e9;
+    const pruner = prunerFrom({ name: 'signed', scope, score: (values) => values });
+    const scores = new Float32Array(layout.size);
+    pruner.createScorer!(layout).writeScores(weights, scores);
+    const { size } = layout.tensors[0]!;
+    const [threshold] = pruner.thresholds([scores.subarray(0, size)], 0.1);
+    const kept = weights.subarray(0, size).filter((_, i) => scores[i]! >= threshold!);
+    expect(kept.length / size).toBeCloseTo(0.1, 2);
+    expect(kept.toSorted()).toEqual(weights.slice(0, size).sort().slice(-kept.length));
+  },
+);
+
+test('a pruner may return negative scores', async () => {
+  await expect(compressed({ pruner: wrongPruner, parameters: { mistake: 10 } })).resolves.toBeUndefined();
+});
+
 test('the mistakes of a pruner and a quantizer are explained', async () => {
-  await expect(compressed({ pruner: wrongPruner, parameters: { mistake: 10 } })).rejects.toThrow(
-    /kernel, score of the pruner mistaken returned the negative score -1 at index 0.*own-methods\.ts:27/,
+  await expect(compressed({ pruner: wrongPruner, parameters: { mistake: 2 } })).rejects.toThrow(
+    /kernel, score of the pruner mistaken returned the value NaN at index 2.*own-methods\.ts:27/,
   );
   await expect(compressed({ quantizer: wrongQuantizer })).rejects.toThrow(
     /kernel, codebook of the quantizer mistaken returned \d+ distinct values instead of 1 to 8.*own-methods\.ts:32/,
@@ -90,6 +114,7 @@ test('the mistakes of a pruner and a quantizer are explained', async () => {
 test.each([
   [() => defineStrategy({ name: 'diloco' }), 'diloco is a built-in strategy'],
   [() => defineStrategy({ name: 'a', localStep: 2 } as never), 'did you mean localSteps?'],
+  [() => defineStrategy({ name: 'a', errorFeedback: 1.5 }), 'errorFeedback'],
   [() => defineStrategy({ name: 'a', synchronous: false, outerOptimizer: (update) => update }), 'all peers'],
   [() => [1, 2].map(() => defineStrategy({ name: 'twice' })), 'defined twice'],
   [() => scenarioWith({ exchange: { strategy: wrongPruner } }), 'create it with defineStrategy'],
