@@ -21,7 +21,7 @@ const MEASURED: readonly (SpeedUpRange & { readonly bits: number })[] = [
   { bits: 0.35, lowest: 1.5, mean: 2.8, highest: 3.9 },
 ];
 /**
- * Ratios of speed-ups, from "Many peers" in benchmarks/README.md. `ofLength` compares a long run of four peers with a short
+ * Ratios of speed-ups, from `npm run benchmarks -- many-peers`. `ofLength` compares a long run of four peers with a short
  * one (`MEASURED`). `short` and `long` compare sixteen peers with four, in runs of the same length.
  */
 const RATIOS = [
