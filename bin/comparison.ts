@@ -22,7 +22,7 @@ import {
   parsePeers,
   parseSeed,
   parseSeeds,
-  parseTrials,
+  parseTuningTrials,
 } from './flags.ts';
 import { columns, printNotice } from './output.ts';
 import { targetOption } from './report.ts';
@@ -62,7 +62,7 @@ export function takesComparison(command: Command): Command {
         collect,
       )
       .option('--tune', "tune each strategy's own parameters, and the built-in trainer's learning rate")
-      .option('--trials <n>', `trials for each system that is tuned (default: ${DEFAULT_TRIALS})`, parseTrials)
+      .option('--trials <n>', `trials for each system that is tuned (default: ${DEFAULT_TRIALS})`, parseTuningTrials)
       .option('--fresh', 'train again instead of reusing finished runs')
       .option('--seed <n>', 'the first seed', parseSeed)
       .option('--seeds <n>', `seeds per system (default: until the verdict is clear, at most ${MAX_SEEDS})`, parseSeeds)
@@ -147,7 +147,7 @@ function resultsText(sections: readonly Section[]): string {
 }
 
 function sectionText({ comparison, findings }: Section): string {
-  const table = columns(tableOf(comparison, findings), ['system', TUNED_COLUMN]);
+  const table = columns(tableOf(comparison, findings), ['system', TUNED_COLUMN]).map((line) => line.trimEnd());
   const warnings = findings.warnings.map((warning) => `Warning: ${printable(warning)}`);
   return `\n${[comparison.title, ...table, '', findings.verdict, '', ...warnings, ...findings.notes].join('\n')}\n`;
 }

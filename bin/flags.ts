@@ -27,6 +27,7 @@ export const parseSeeds = whole('--seeds', 1, 1_000);
 export const parseMinutes = whole('--max-minutes', 1, 10_080);
 /** The limit is the size of the whole search space. */
 export const parseTrials = whole('--trials', 1, MAX_TRIALS);
+export const parseTuningTrials = whole('--trials', 1, 1_000);
 export const parsePeers = whole('--peers', 1, MAX_PEERS);
 export const parseProcesses = whole('--processes', 1, MAX_PEERS);
 export const parseJobs = whole('--jobs', 1, 1_024);

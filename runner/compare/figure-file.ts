@@ -23,7 +23,7 @@ export function figureFile(figure: Figure, subject: string): string | null {
   const width = wide.width + 2 * PADDING;
   const height = top + Number(/ height="([\d.]+)"/.exec(plot)![1]) + PADDING;
   // The plot's style sheet would resize it.
-  const body = plot.replace(/<style>.*?<\/style>/s, '').replace('font-size="10"', 'font-size="12"');
+  const body = plot.replace(/<style>.*?<\/style>/s, '').replace('font-size="10"', 'font-size="12" overflow="visible"');
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img" color="#1c2330" fill="currentColor" font-family="system-ui, sans-serif" font-size="13" style="--plot-background: #fff">
 <title>${textOf(figure.title)}</title>
 <desc>${textOf(figure.description)}</desc>

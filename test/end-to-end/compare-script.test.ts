@@ -131,6 +131,21 @@ test('epochs that end at other times give no verdict, and the search of lengths 
   expect(rows[1].seconds.mean).toBeGreaterThan(22 * 0.3);
 });
 
+test('a range is tuned with a seed of its own, and a second command reuses the trials', async () => {
+  const text = script({ score: '', end: 'await swarm.log({ loss: loss() });' }).replace('0.4 *', 'process.argv[3] *');
+  const compareWith = await project({ 'train.mjs': text });
+  const set = ['--set=parameters.rate=0.1..0.4', '--set=one-machine:parameters.rate=0.4'];
+  const flags = [...set, '--trials=3', '--seeds=1', '--lengths=20'];
+  const first = await compareWith(flags, '{length}', '{rate}');
+  expect(first.rows).toMatchObject([
+    { parameters: { 'parameters.rate': 0.4 }, tuning: null },
+    { parameters: { 'parameters.rate': 0.8 }, tuning: { trials: 3, widened: { 'parameters.rate': [0.1, 0.8] } } },
+  ]);
+  const trials = await readFile(workplace.path(`${compareWith.folder}/runs/compare-train/trials.csv`), 'utf8');
+  expect(trials).toMatch(/,parameters.rate\n(.*,1000001,\d,false,.*\n){2}.*,3,true,.*,0.8\n$/);
+  expect(await compareWith(flags, '{length}', '{rate}')).toEqual({ ...first, reused: 5 });
+});
+
 test('a length may end before its first validation', async () => {
   const score = 'await swarm.log(step % 20 === 0 ? { loss: loss() } : { other: 1 })';
   const { rows } = await (await project({ 'train.mjs': script({ score }) }))(['--lengths=5,40'], '{length}');

@@ -156,7 +156,7 @@ test('murmur compare plots one machine beside a swarm on each link', async () =>
 });
 
 test.each([
-  [['compare', '--strategies=adaptive,diloco'], /--strategies: diloco cannot serve a script/],
+  [['compare', '--strategies=adaptive,ako'], /--strategies: "ako" is neither a strategy for a script/],
   [['plan'], /needs a scenario of the built-in trainer/],
   [['run', '--backend=wasm'], /--backend: applies only to the built-in trainer/],
   [['run', '--set=target.metric=gap'], /target.better: is needed/],

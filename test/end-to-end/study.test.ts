@@ -4,6 +4,7 @@ import { cp, mkdir, readdir, readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import Papa from 'papaparse';
 import { beforeAll, expect, test } from 'vitest';
+import type { RowResult } from '../../api/index.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { readManifest } from '../../trainer/run/manifest-file.ts';
 import { acceptedDigests } from '../../trainer/upgrade-manifest.ts';
@@ -132,6 +133,28 @@ test('a sweep has the same results with any number of jobs, and keeps those of a
 
   const repeated = await workplace.run('run', counted.at(-1)!['folder']!);
   expect([repeated.status, repeated.stdout]).toEqual([0, expect.stringContaining('The result is equal to the bit')]);
+});
+
+test('a list gives a row for each value, and each system is tuned with the same number of trials', async () => {
+  const flags = ['--strategies=one-machine,diloco', '--seeds=1', '--lengths=4', '--tune', '--trials=3'];
+  const { result, csv, read } = await compared('values', ...flags, '--set=exchange.localSteps=2,8');
+  expect(
+    result.rows.map(({ name, tuning }: RowResult) => [name, tuning?.trials, Object.keys(tuning!.chosen).length]),
+  ).toEqual([
+    ['one-machine', 3, 1],
+    ['diloco, exchange.localSteps=2', 3, 3],
+    ['diloco, exchange.localSteps=8', 3, 3],
+  ]);
+  const { training, exchange } = result.systems[2].settings;
+  expect(result.rows[2].parameters).toEqual({
+    'exchange.localSteps': exchange.localSteps,
+    'training.learningRate': training.learningRate,
+    'exchange.parameters.outerMomentum': exchange.parameters.outerMomentum,
+    'exchange.parameters.outerLearningRate': exchange.parameters.outerLearningRate,
+  });
+  expect((await csv('runs.csv')).map((run) => run['exchange.localSteps'])).toEqual(['', '2', '8']);
+  expect(await csv('trials.csv')).toHaveLength(9);
+  expect(await read('figures/time-to-target.svg')).toContain('diloco, exchange.localSteps=8');
 });
 
 test('processes that run the same command share its runs', async () => {

@@ -69,7 +69,7 @@ class CoordinateSearch {
       if (this.#trialsLeft === 0) break;
       await this.#try(values);
     }
-    return { best: this.#best, withoutEffect: this.#coordinates.filter(isFlat).map(({ path }) => path) };
+    return { best: this.#best, withoutEffect: this.#coordinates.filter(hasNoEffect).map(({ path }) => path) };
   }
 
   /** Improves one parameter, but leaves `kept` trials. */
@@ -120,6 +120,13 @@ class CoordinateSearch {
   get #trialsLeft(): number {
     return this.#trials - this.#tried.size;
   }
+}
+
+/** Only its nearest values count, because almost any parameter does harm at some distance. */
+function hasNoEffect(coordinate: Coordinate): boolean {
+  return (
+    !coordinate.outcomes.includes('better') && isFlat({ ...coordinate, outcomes: coordinate.outcomes.slice(0, 2) })
+  );
 }
 
 function isFlat({ outcomes }: Coordinate): boolean {

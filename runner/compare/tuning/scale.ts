@@ -6,6 +6,8 @@ import type { ParameterValue } from '../parameters.ts';
 const DIGITS = 3;
 /** An end of a range is used as it is, unless it has more digits than someone would write. */
 const MAX_WRITTEN_DIGITS = 10;
+/** The most that `toFixed` takes. */
+const MAX_DECIMALS = 100;
 
 export function valueAt(range: NumberRange, place: number): number {
   const { low, high, scale = 'log', isWhole } = range;
@@ -16,11 +18,14 @@ export function valueAt(range: NumberRange, place: number): number {
     const lowest = Math.max(Math.ceil(min), scale === 'log' ? 1 : min);
     return Math.min(Math.floor(max), Math.max(lowest, Math.round(exact))) + 0;
   }
-  const width = scale === 'log' ? Math.min(exact, high - low) : high - low;
-  const decimals = Math.min(100, Math.max(0, DIGITS - 1 - Math.floor(Math.log10(width))));
+  const magnitude = (width: number) => Math.floor(Math.log10(width));
+  const near =
+    scale === 'log'
+      ? exact.toPrecision(DIGITS - 1 - Math.min(-1, magnitude(1 - low / high)))
+      : exact.toFixed(Math.min(MAX_DECIMALS, Math.max(0, DIGITS - 1 - magnitude(high - low))));
   const end = [low, high][share];
   const isWritten = end !== undefined && Number(end.toPrecision(MAX_WRITTEN_DIGITS)) === end;
-  const rounded = isWritten ? end : Number(exact.toFixed(decimals));
+  const rounded = isWritten ? end : Number(near);
   return Math.min(max, Math.max(min, rounded)) + 0;
 }
 

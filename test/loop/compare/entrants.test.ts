@@ -6,7 +6,9 @@ import { variantName } from '../../../runner/compare/variants.ts';
 
 function systems(options: EntrantOptions, set: string[] = [], command = ['python', 'train.py']) {
   const assignments = parseAssignments(SCRIPT_FIELDS, set);
-  const scenario = resolveScriptScenario(applyScriptOverrides({ command }, commonTexts(assignments)));
+  const scenario = resolveScriptScenario(
+    applyScriptOverrides({ command, mode: 'simulated' }, commonTexts(assignments)),
+  );
   return Object.fromEntries(
     entrantsOf(scenario, assignments, options).map((entrant) => [
       variantName(entrant.name, entrant),

@@ -1,8 +1,11 @@
 import { parseHTML } from 'linkedom';
 import { expect, test } from 'vitest';
-import type { Comparison } from '../../../runner/compare/comparison.ts';
+import type { Comparison, MeasuredSystem } from '../../../runner/compare/comparison.ts';
+import { runsCsv } from '../../../runner/compare/csv.ts';
 import { findingsOf, tableOf } from '../../../runner/compare/findings.ts';
-import { comparisonPage } from '../../../runner/compare/page.ts';
+import { comparisonPage, figureFiles } from '../../../runner/compare/page.ts';
+import type { ParameterValues } from '../../../runner/compare/parameters.ts';
+import { variantName } from '../../../runner/compare/variants.ts';
 import { comparisonOf, planOf, runOf, systemOf, TARGET } from './comparisons.ts';
 
 const pageOf = (comparison: Comparison) =>
@@ -67,4 +70,34 @@ test.each([[null], [0], [20]])("warnings reach the page, and users' names stay t
   expect(page).toMatch(/Warning:.* is odd.*Warning:.*LINK_TOO_SLOW/s);
   expect(parseHTML(page).document.querySelectorAll('b, s, u, i:not([style])')).toHaveLength(0);
   expect(page).not.toContain('NaN');
+});
+
+function sweptOf(series: string, swept: ParameterValues, seconds: number): MeasuredSystem {
+  const system = systemOf(series, seconds);
+  return { ...system, name: variantName(series, { swept }), swept, parameters: swept };
+}
+
+test('a swept parameter has a figure and a column, and each row is compared with the machine that has its value', () => {
+  const comparison = comparisonOf([
+    sweptOf('one machine', { 'parameters.x': 0 }, 40),
+    sweptOf('one machine', { 'parameters.x': 2 }, 20),
+    sweptOf('swarm', { 'parameters.x': 0 }, 10),
+    sweptOf('swarm', { 'parameters.x': 2 }, 10),
+    systemOf('other', 5),
+  ]);
+  const findings = findingsOf(comparison, []);
+  expect(findings.rows.map(({ speedUp }) => speedUp!.factor)).toEqual([1, 1, 4, 2, 4]);
+  const svg = figureFiles([{ comparison, findings }]).get('time-to-target-vs-x.svg')!;
+  expect([svg.match(/<circle/g)!.length, svg.includes('NaN')]).toEqual([4, false]);
+  expect(runsCsv([comparison]).match(/[^,]*\n/g)).toEqual(['parameters.x\n', '0\n', '2\n', '0\n', '2\n', '\n']);
+});
+
+test("each figure is a file, in which users' text stays text, as it does in the CSV", () => {
+  const comparison = comparisonOf([sweptOf('<u>&', { mode: '=1+1' }, 10), systemOf('"b"', 20)], { title: '<b>\u0007' });
+  const files = figureFiles([{ comparison, findings: findingsOf(comparison, []) }]);
+  expect(files.size).toBe(pageOf(comparison).match(/<h2>/g)!.length);
+  expect(files.get('time-to-target.svg')).toMatch(/^<svg xmlns=.*&lt;u&gt;&amp;, mode==1\+1/s);
+  for (const svg of files.values())
+    expect([svg.includes('\u0007'), /<[ub]>|&(?!#?\w+;)/.test(svg)]).toEqual([false, false]);
+  expect(runsCsv([comparison])).toContain(`,"'=1+1"`);
 });
