@@ -11,7 +11,7 @@ import type { SupervisedProcess } from './supervisor.ts';
 /** The longest line accepted from a peer. The final report of the largest run is under 600 kB. */
 export const MAX_LINE_BYTES = 1 << 20;
 /** How much of a peer's standard error is kept to explain a crash. */
-export const KEPT_STDERR_BYTES = 4096;
+const KEPT_STDERR_BYTES = 4096;
 
 /** Returns this package's `murmur` module, built or as source, with the Node.js flags of the current process. */
 export function ownPeerCommand(): PeerCommand {

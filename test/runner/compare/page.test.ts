@@ -101,3 +101,18 @@ test("each figure is a file, in which users' text stays text, as it does in the 
     expect([svg.includes('\u0007'), /<[ub]>|&(?!#?\w+;)/.test(svg)]).toEqual([false, false]);
   expect(runsCsv([comparison])).toContain(`,"'=1+1"`);
 });
+
+test.each([
+  [2, ['time-to-target-vs-peers.svg', 'time-to-target-vs-link-speed.svg']],
+  [8, ['time-to-target-vs-peers-with-8-mbit-s.svg', 'time-to-target-vs-link-speed.svg']],
+])('a sweep over peers and %d links has a line for one machine in each figure', (links, names) => {
+  const swarms = [2, 4].flatMap((peers) =>
+    Array.from({ length: links }, (_, index) => ({
+      ...systemOf(`${peers} at ${index + 1}`, 40 / peers),
+      point: { series: 'swarm', peers, linkMbits: index + 1, stepMs: null },
+    })),
+  );
+  const comparison = comparisonOf([systemOf('one machine', 40), ...swarms]);
+  const files = figureFiles([{ comparison, findings: findingsOf(comparison, []) }]);
+  for (const name of names) expect(files.get(name)).toMatch(/>one machine<.*stroke-dasharray="6 3"[^>]*><line/s);
+});
