@@ -10,7 +10,7 @@ import torch
 from torch import Tensor, nn
 from torch.optim import Optimizer
 
-__all__ = ["Strategy", "flatten", "overwrite", "pack", "trainable", "unpack"]
+__all__ = ["Strategy", "flatten", "overwrite", "pack", "unpack"]
 
 
 class Strategy:
