@@ -48,11 +48,10 @@ def flatten(tensors: Iterable[Tensor]) -> Tensor:
     return vector.to(torch.promote_types(vector.dtype, torch.float32))
 
 
-@torch.no_grad()
 def overwrite(tensors: Sequence[Tensor], vector: Tensor) -> None:
     """Copies a vector like that of `flatten` into the tensors."""
     for tensor, part in zip(tensors, vector.split_with_sizes([each.numel() for each in tensors]), strict=True):
-        tensor.copy_(part.view_as(tensor))
+        tensor.detach().copy_(part.view_as(tensor))
 
 
 def pack(codes: Tensor, bits: int) -> Tensor:
