@@ -17,7 +17,7 @@ const FAST_SYSTEMS = 'adaptive,sparseloco,diloco,one-machine';
 const WORKLOADS = [
   { name: 'gpt', title: 'GPT', data: 'text', loss: 2.15, rate: 0.004, systems: ALL_SYSTEMS },
   { name: 'diffusion', title: 'diffusion', data: 'mnist', loss: 0.44, rate: 0.004, systems: FAST_SYSTEMS },
-  { name: 'resnet', title: 'ResNet', data: 'cifar', loss: 1.5, rate: 0.00625, systems: FAST_SYSTEMS },
+  { name: 'recommender', title: 'embeddings', data: 'text', loss: 0.5, rate: 0.04, systems: FAST_SYSTEMS },
 ] as const;
 
 type Workload = (typeof WORKLOADS)[number];

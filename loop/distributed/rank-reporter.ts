@@ -107,6 +107,10 @@ export class RankReporter {
     this.log(Object.fromEntries([...named(POOLED_PREFIX, pooled), ...named(SITE_PREFIX, own)]), weight);
   }
 
+  warn(warning: EntryOf<'warning'>): void {
+    this.#emit(warning);
+  }
+
   /** @param fingerprint Null for a script that does not join, whose weights are not known. */
   finish(fingerprint: string | null): void {
     if (this.hasFinished) return;

@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { delimiter, join, resolve } from 'node:path';
 import { statsOf } from '../../runner/local/file-stamps.ts';
 import { machineShares } from '../../runner/local/machine-shares.ts';
 import { exitText } from '../../runner/results/summary/summary-lines.ts';
 import { configError, MurmurError } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
+import { printable } from '../../src/support/printable.ts';
 import { STRATEGY_VARIABLE } from '../process/simulator-proxy.ts';
 import { type Copy, startCopy } from '../script/copy.ts';
 import { copyVariables } from '../script/copy-environments.ts';
@@ -19,7 +20,7 @@ sys.path.remove(os.path.dirname(__file__))
 try:
     import murmuration._distributed.startup
 except ImportError:
-    os.write(2, f"Murmuration is not installed for {sys.executable}; install its Python package\\n".encode())
+    os.write(2, f"ImportError: Murmuration is not installed for {sys.executable}; install its Python package\\n".encode())
     os._exit(1)
 hidden = importlib.machinery.PathFinder.find_spec("sitecustomize")
 if hidden is not None:
@@ -81,13 +82,13 @@ function rankVariables({ strategy, parameters, peers }: RanksInit, rank: number,
 
 async function requireSuccess({ index, exited, outputFile }: Copy, strategy: string, folder: string): Promise<void> {
   const exit = await exited;
-  if (exit.code !== 0)
-    throw new MurmurError({
-      code: 'PEER_FAILED',
-      peer: `[${index}]`,
-      problem: exitText(exit),
-      hint: `see ${outputFile}`,
-    });
+  if (exit.code !== 0) {
+    // PyTorch puts the rank before each line of a traceback, whose last one names the error.
+    const lines = (await readFile(outputFile, 'utf8')).replaceAll(/^(\[rank\d+\]: )+/gm, '').split('\n');
+    const error = lines.findLast((line) => /^[\w.]*(Error|Exception)\b/.test(line));
+    const problem = error === undefined ? exitText(exit) : `${exitText(exit)}: ${printable(error)}`;
+    throw new MurmurError({ code: 'PEER_FAILED', peer: `[${index}]`, problem, hint: `see ${outputFile}` });
+  }
   if (existsSync(traceFileOf(folder, index))) return;
   const call = strategy === DISTRIBUTED ? 'torch.distributed.init_process_group' : 'murmuration.join';
   throw configError(

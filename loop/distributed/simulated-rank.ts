@@ -84,6 +84,8 @@ export class SimulatedRank implements Machine<void> {
       case 'evaluation':
         await sleep(clock, timing.evaluationMs());
         return reporter.logEvaluation(entry);
+      case 'warning':
+        return reporter.warn(entry);
       case 'finish':
         return reporter.finish(entry.fingerprint);
     }

@@ -40,6 +40,7 @@ const entrySchema = z.discriminatedUnion('type', [
   }),
   z.object({ type: z.literal('log'), values: scores }),
   z.object({ type: z.literal('evaluation'), pooled: scores, own: scores, weight: z.number() }),
+  z.object({ type: z.literal('warning'), code: z.string(), message: z.string() }),
   z.object({ type: z.literal('finish'), fingerprint: z.string() }),
 ]);
 

@@ -1,6 +1,6 @@
 import { formatLogged, goalText, replicaText } from '../../runner/results/summary/logged-values.ts';
 import { simulationLines } from '../../runner/results/summary/simulation-lines.ts';
-import type { PeerSummary, Spread } from '../../runner/results/summary/summary.ts';
+import { type PeerSummary, type Spread, spread } from '../../runner/results/summary/summary.ts';
 import type { SummaryLine } from '../../runner/results/summary/summary-line.ts';
 import type { OwnLines } from '../../runner/results/workload.ts';
 import type { OwnLoopSummary } from './own-loop-summary.ts';
@@ -8,7 +8,11 @@ import type { OwnLoopSummary } from './own-loop-summary.ts';
 const MAX_REPLICA_LINES = 16;
 
 export function ownLoopLines({ logged, target, peers, simulation, fingerprint }: OwnLoopSummary): OwnLines {
-  const scores = Object.entries(logged).map(([name, last]): SummaryLine => [`final ${name}`, spreadText(last)]);
+  const scores = Object.entries(logged).map(([name, last]): SummaryLine => {
+    // What the peers have logged after `finish` describes their final models.
+    const final = spread(peers.flatMap(({ finalScores }) => finalScores?.[name] ?? []));
+    return [`final ${name}`, spreadText(final ?? last)];
+  });
   const details: SummaryLine[] = fingerprint === null ? [] : [['fingerprint', fingerprint]];
   return {
     scores: [...scores, ...ownLoopReplicaLines(peers)],

@@ -34,7 +34,7 @@ export const scriptScenarioSchema = z.strictObject({
     .string()
     .refine(
       (name) => STRATEGY_NAMES.includes(name) || isStrategyFile(name),
-      `expected ${STRATEGY_NAMES.join(', ')} or a Python file`,
+      `expected ${STRATEGY_NAMES.join(', ')} or the path of a Python file, with its .py`,
     )
     .default(OWN_STRATEGY)
     .meta({

@@ -53,7 +53,7 @@ export async function stepMsOf(
     throw configError(
       'simulation.step.ms',
       `cannot be measured for the strategy ${DISTRIBUTED}`,
-      'give a step time, such as 50ms',
+      'pass --step 50ms to exec, or --steps 50ms to compare',
     );
   const times: number[] = [];
   const enough = linkedAbort(signal);

@@ -93,6 +93,12 @@ def test_a_compressing_rival_keeps_most_of_the_gain(rivals, script, name, exact,
     assert initial - rivals[name]["loss"] > share * (initial - rivals[exact]["loss"]) > 0
 
 
+def test_a_schedule_for_the_unsplit_loader_is_fitted_or_reported_as_with_the_sidecar(rivals):
+    assert rivals["cosine"] == (pytest.approx(0, abs=0.02), [])
+    assert rivals["polynomial"] == (pytest.approx(0.5), ["SCHEDULE_UNFINISHED"])
+    assert {each["code"] for each in events_in(rivals["events"], "warning")} == {"SCHEDULE_UNFINISHED"}
+
+
 def test_what_a_rival_cannot_do_is_refused(rivals):
     assert "its parameters are: local_steps, outer_lr, momentum, bits" in rivals["misspelled"]["error"]
     assert "only adaptive has the option bits" in rivals["compressed"]["error"]

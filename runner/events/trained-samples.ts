@@ -9,18 +9,22 @@ export class TrainedSamples {
   #own = 0;
   /** The count up to which `total` is complete, or null before the first process has started. */
   #counted: number | null = null;
+  /** The count up to which its earlier processes may have trained. A loop may skip steps beyond that. */
+  #trainedAtMost = 0;
   #stoppedAtMs: number | null = null;
 
   /** Takes the events as the peer has reported them. */
   add(event: PeerEvent): void {
     if (event.type === 'listening') this.#own = 0;
     if (event.type === 'restored' || event.type === 'started') this.#own = event.samples ?? this.#own;
+    if (event.type === 'listening') this.#trainedAtMost = event.run === undefined ? Number.POSITIVE_INFINITY : 0;
+    if (event.type === 'restored') this.#trainedAtMost = event.samples;
     if (event.type === 'finishing') this.#stoppedAtMs = event.atMs;
     if (event.type === 'started' || (event.type === 'warning' && event.code === 'TARGET_LOST'))
       this.#stoppedAtMs = null;
     if (event.type === 'started') {
       // The last process may have trained on after its last event. Its checkpoint or the other peers have that count.
-      this.total += Math.max(0, this.#own - (this.#counted ?? this.#own));
+      this.total += Math.max(0, Math.min(this.#own, this.#trainedAtMost) - (this.#counted ?? this.#own));
       this.#count(event.atMs, this.#own);
     }
     if (event.type === 'progress') this.#count(event.atMs, event.progress.samples);

@@ -97,7 +97,7 @@ const silent = Object.entries({
   'murmuration ': `definePruner defineQuantizer defineStrategy defineScenario tf topK MurmurError AbortError network
     transformer loadModel plan`,
   'murmuration/swarm ': 'MurmurError loadWeights simulate simulateLoop',
-  'python ': 'MurmurationError Scores Summary Swarm load',
+  'python ': 'MurmurationError Scores Summary Swarm load log',
   'deploy/': 'grafana-dashboard.json prometheus.yaml',
 }).flatMap(([prefix, names]) => names.split(/\s+/).map((name) => prefix + name));
 

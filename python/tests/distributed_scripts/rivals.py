@@ -51,6 +51,19 @@ def train(strategy, steps=STEPS, options=None, **parameters):
     return {"weights": flatten(model.parameters()), "pooled": pooled, "loss": loss_of(model, 0, 1).item()}
 
 
+def final_rate(make_scheduler):
+    """The scheduler is made for the whole loader, of which `join` leaves half."""
+    os.environ.update(MURMUR_STRATEGY="ddp", MURMUR_PARAMETERS="{}")
+    model, optimizer = start()
+    loader = torch.utils.data.DataLoader(range(8))
+    scheduler = make_scheduler(optimizer, 2 * len(loader))
+    with murmuration.join(model, optimizer, loader=loader) as swarm:
+        for step in (*loader, *loader):
+            take_step(model, optimizer, int(step) * 3, 0)
+            scheduler.step()
+    return scheduler.get_last_lr()[0] / RATE, swarm.finish()["warnings"]
+
+
 if __name__ == "__main__":
     results = {
         "file": train(os.environ["MURMUR_STRATEGY"], **json.loads(os.environ["MURMUR_PARAMETERS"])),
@@ -60,6 +73,8 @@ if __name__ == "__main__":
         "diloco": train("diloco", local_steps=4),
         "diloco-4": train("diloco", local_steps=4, bits=4),
         "sparseloco": train("sparseloco", local_steps=2, density=0.25),
+        "cosine": final_rate(torch.optim.lr_scheduler.CosineAnnealingLR),
+        "polynomial": final_rate(torch.optim.lr_scheduler.PolynomialLR),
         "misspelled": train("diloco", steps_per_round=4),
         "compressed": train("diloco", options={"bits": 4}),
         "unequal": train("ddp", 1 + int(os.environ["MURMUR_SHARD"])),

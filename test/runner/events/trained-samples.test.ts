@@ -21,3 +21,13 @@ test('repeated samples count twice, and those of a run that is not in the log do
   expect(totalOf([0, 500], [200, 600])).toBe(900);
   expect(totalOf([1000, 1500])).toBe(500);
 });
+
+test('an own loop that restarts without a checkpoint has not taken the steps that it skips', () => {
+  const trained = new TrainedSamples();
+  for (const samples of [0, 50]) {
+    const progress = { type: 'progress', progress: { samples: samples + 10 } };
+    for (const event of [{ type: 'listening', run: {} }, { type: 'started', samples }, progress])
+      trained.add({ atMs: 0, ...event } as PeerEvent);
+  }
+  expect(trained.total).toBe(20);
+});

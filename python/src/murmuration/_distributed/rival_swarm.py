@@ -16,12 +16,14 @@ from torch.optim.optimizer import register_optimizer_step_post_hook, register_op
 from .._core.arguments import checked
 from .._core.errors import MurmurationError
 from .._core.evaluation import Scores, checked_scores
+from .._core.logging import warn
 from .._core.membership import Summary
 from .._core.schedule import Schedule
 from .._core.share import Splitter
 from .._torch import model_file
 from .._torch.data.split import split
 from .._torch.model import parameters_of
+from .._torch.schedule_check import ScheduleCheck
 from ..rivals import flatten, overwrite, trainable
 from . import trace
 from .lockstep import Lockstep, digest_of
@@ -42,30 +44,32 @@ class RivalSwarm:
         _require_supported(model, optimizers, options)
         install()
         dist.init_process_group("gloo")
-        self.shard, self.peers = trace.place()
+        self.shard, self.peers = self._share = trace.place()
         self.steps: int = options.get("step", 0)
         self.addresses: list[str] = []
         self.done, self.is_main = False, self.shard == 0
-        self.schedule = Schedule(options.get("maxSteps"))
-        self.schedule.advance(self.steps, 0)
+        self._schedule = Schedule(options.get("maxSteps"))
+        self._schedule.advance(self.steps, 0)
         self._model, self._parameters, self._optimizers = model, trainable(model), list(optimizers)
         self._buffers = list(model.buffers()) if broadcast_buffers else []
         self._splitter, self._lockstep = Splitter(split, self.shard, self.peers), Lockstep()
         self._first_step, self._is_stepping, self._is_manual = self.steps, False, False
+        self._schedule_check: ScheduleCheck | None = None
+        self._warnings: list[str] = []
         self._summary: Summary | None = None
         size = sum(each.numel() for each in self._parameters)
         trace.record("model", parameters=size, initialWeights=digest_of(self._parameters), resumedAt=self.steps)
         self._copy_from_first(list(model.parameters()))
         self._strategy = load_strategy(model)
         self._hooks = contextlib.ExitStack()
-        self._hooks.callback(self.schedule.release)
+        self._hooks.callback(self._schedule.release)
         self._hooks.callback(around_backward(self._backward))
         self._hooks.enter_context(register_optimizer_step_pre_hook(self._before_optimizer))
         self._hooks.enter_context(register_optimizer_step_post_hook(self._after_optimizer))
 
     @property
     def progress(self) -> int:
-        return self.schedule.progress
+        return self._schedule.progress
 
     def split(self, data: Any, *more: Any, seed: int = 0) -> Any:
         return self._splitter.split(data, more, seed)
@@ -103,6 +107,8 @@ class RivalSwarm:
             return self._summary
         self._lockstep.meet("finishes", True)
         self._hooks.close()
+        if self._schedule_check is not None:
+            self._schedule_check.at_end()
         with torch.no_grad():
             self._strategy.finish()
         if not self._lockstep.are_equal(self._parameters):
@@ -124,7 +130,7 @@ class RivalSwarm:
             bytes_received=0,
             blocked_seconds=0,
             unpublished=0,
-            warnings=[],
+            warnings=self._warnings,
         )
         return self._summary
 
@@ -140,6 +146,11 @@ class RivalSwarm:
     def __exit__(self, kind: type[BaseException] | None, _: BaseException | None, __: TracebackType | None) -> None:
         if kind is None:
             self.finish()
+
+    def _warn(self, code: str, message: str) -> None:
+        self._warnings.append(code)
+        warn(message)
+        trace.record("warning", code=code, message=message)
 
     @contextlib.contextmanager
     def _backward(self, loss: Any) -> Iterator[None]:
@@ -157,6 +168,8 @@ class RivalSwarm:
                 self._strategy.before_step(optimizer)
 
     def _after_optimizer(self, optimizer: Optimizer, *_: object) -> None:
+        if optimizer in self._optimizers and self._schedule_check is not None:
+            self._schedule_check.after_step(optimizer)
         if optimizer in self._optimizers[-1:] and not self._is_manual:
             self._end_step(optimizer)
 
@@ -172,9 +185,9 @@ class RivalSwarm:
         report_step(optimizer)
         with torch.no_grad():
             self._strategy.after_step(self.steps - self._first_step)
-        self.schedule.advance(self.steps, 0)
-        self.schedule.catch_up(self.steps)
-        self.done = self.done or self.schedule.is_complete
+        self._schedule.advance(self.steps, 0)
+        self._schedule.catch_up(self.steps)
+        self.done = self.done or self._schedule.is_complete
 
     @contextlib.contextmanager
     def _shared_weights(self) -> Iterator[None]:

@@ -31,7 +31,7 @@ def load_strategy(model: nn.Module) -> Strategy:
         signature.bind(model, **parameters)
     except TypeError as error:
         known = ", ".join(list(signature.parameters)[1:]) or "none"
-        hint = f"its parameters are: {known}; the script's own need a {{name}} in its command"
+        hint = f"its parameters are: {known}"
         raise _invalid(f"parameters: {name} {error}; {hint}") from None
     return strategy(model, **parameters)
 

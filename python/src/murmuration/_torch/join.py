@@ -1,6 +1,6 @@
 import os
 from collections.abc import Iterable, Sequence
-from typing import Any, Literal, cast
+from typing import TYPE_CHECKING, Any, Literal, cast
 
 import torch
 from torch import nn
@@ -23,6 +23,9 @@ from .schedule_check import ScheduleCheck
 from .schedulers import follow, schedulers_of
 from .sharding import zero
 from .swarm import Swarm
+
+if TYPE_CHECKING:
+    from .._distributed.rival_swarm import RivalSwarm
 
 Addresses = str | Sequence[str]
 PathLike = str | os.PathLike[str]
@@ -184,13 +187,9 @@ def join(
             swarm._refuse_shared_records("loader", "omit loader")
             swarm._shares_data = True
         swarm._record(loader)
-        batches = length_of(loader)
-        split_loader(loader, *swarm._share, seed or 0)
+        swarm._schedule_check = _split_with_schedule(swarm, loader, seed, optimizers, schedulers)
         swarm._check_data(loader, loader)
         swarm._track(loader)
-        if 0 < length_of(loader) < batches and max_steps is None:
-            found = schedulers_of(optimizers) if scheduler is None else schedulers
-            swarm._schedule_check = ScheduleCheck(found, batches, length_of(loader), swarm.steps, swarm._warn)
     if seed is not None:
         swarm._shares_data |= loader is None and not swarm._privacy.is_active
         _reseed(own_seed(seed, swarm.shard, group.rank, swarm.steps))
@@ -213,12 +212,28 @@ def _join_rival(
     swarm = RivalSwarm(model, optimizers, options, broadcast_buffers)
     make_saves_atomic()
     for each in schedulers:
-        follow(swarm.schedule, each)
+        follow(swarm._schedule, each)
     if loader is not None:
-        split_loader(loader, swarm.shard, swarm.peers, seed or 0)
+        swarm._schedule_check = _split_with_schedule(swarm, loader, seed, optimizers, schedulers)
     if seed is not None:
         _reseed(own_seed(seed, swarm.shard, 0, swarm.steps))
     return cast(Swarm, swarm)
+
+
+def _split_with_schedule(
+    swarm: Swarm | RivalSwarm,
+    loader: Iterable[Any],
+    seed: int | None,
+    optimizers: Sequence[Optimizer],
+    schedulers: Sequence[object],
+) -> ScheduleCheck | None:
+    """Splits a loader in place. If that shortens the run, it returns what fits the schedule to it."""
+    batches = length_of(loader)
+    split_loader(loader, *swarm._share, seed or 0)
+    if not 0 < length_of(loader) < batches or swarm._schedule.max_steps is not None:
+        return None
+    found = schedulers_of(optimizers) if schedulers == [None] else schedulers
+    return ScheduleCheck(found, batches, length_of(loader), swarm.steps, swarm._warn)
 
 
 def _reseed(seed: int) -> None:
