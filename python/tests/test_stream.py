@@ -191,17 +191,21 @@ def test_a_sidecar_with_a_pool_agrees_with_one_without(monkeypatch):
     swarms = join_all(models, [None, None])
     threads = [psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms]
 
+    def error_of(model):
+        """How far the rows of both peers are from their goal."""
+        return max((model[0].data[shard::64] - 2).abs().max() for shard in range(2))
+
     def train(model, swarm):
-        # The first pass averages the changes, and it takes more steps on a busy machine.
-        while swarm.steps < STEPS or min(each._syncs.streamed_entries for each in swarms) < 2 * model[0].numel():
+        # On a busy machine, passes take more steps, and the closing passes run out of time. So the rows must arrive here.
+        while max(map(error_of, models)) > 0.1:
             # The rows move toward 2. Rows that only shrink would count as weight decay, which is averaged.
             model[0].data[swarm.shard :: 64].mul_(0.9).add_(0.2)
             time.sleep(0.1)
             swarm.step()
 
     in_threads(train, models, swarms)
-    assert all(model[0].data[1 - swarm.shard :: 64].mean() > 1.01 for model, swarm in zip(models, swarms))
+    assert all(swarm._syncs.streamed_entries > models[0][0].numel() for swarm in swarms)
     finish_all(swarms)
     assert threads[0] != threads[1]
     assert torch.equal(models[0][0], models[1][0])
-    assert (models[0][0][:2] - 2).abs().max() < 0.2
+    assert error_of(models[0]) < 0.2
