@@ -64,5 +64,7 @@ async function planOf(
   }
   refuseOptions(launchCommand, ['peers', 'set'], 'a scenario or a script');
   const manifest = await readRunnableManifest(source);
-  return { manifest, weights: manifest.start && (await readWhole(manifest.start.path, MAX_START_BYTES, 'start')) };
+  const sizeHint = 'start from a smaller model';
+  const weights = manifest.start && (await readWhole(manifest.start.path, MAX_START_BYTES, 'start', sizeHint));
+  return { manifest, weights };
 }

@@ -7,7 +7,7 @@ import { FIRST_PORT } from '../../runner/local/launcher-environment.ts';
 import { hostsOfPeers } from '../../runner/ssh/hosts-file.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
-import { configError } from '../../src/support/errors.ts';
+import { configError, isFailure } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { collectAddresses, parsePeers, parsePort, parseRestarts } from '../flags.ts';
@@ -148,14 +148,20 @@ function parseTimeout(text: string): number {
 }
 
 async function textOf(file: string): Promise<string> {
-  const text = decodeText(await readWhole(file, MAX_HOSTS_BYTES, '--hosts'));
+  const hint = 'list one host per line';
+  const text = decodeText(await readWhole(file, MAX_HOSTS_BYTES, '--hosts', `${hint}, and only the hosts of this run`));
   if (text !== null) return text;
-  const problem = `${file} is not UTF-8 or UTF-16 text`;
-  throw configError('--hosts', problem, 'list one host per line');
+  throw configError('--hosts', `${file} is not UTF-8 or UTF-16 text`, hint);
 }
 
-export async function readWhole(file: string, maxBytes: number, field: string): Promise<Uint8Array> {
-  const content = await nodeDisk.read(file, maxBytes);
+/** Reads the file that a field names. Throws CONFIG_INVALID, with `sizeHint` if the file is too large. */
+export async function readWhole(file: string, maxBytes: number, field: string, sizeHint: string): Promise<Uint8Array> {
+  const content = await nodeDisk.read(file, maxBytes).catch((error: unknown) => {
+    if (!isFailure(error)) throw error;
+    const { failure } = error;
+    if (failure.code === 'DATA_MISSING') throw configError(field, `${file} ${failure.problem}`, failure.hint);
+    throw failure.code === 'DATA_CORRUPT' ? configError(field, `${file} ${failure.problem}`, sizeHint) : error;
+  });
   if (content !== null) return content;
   throw configError(field, `${file} does not exist`, 'check the path');
 }

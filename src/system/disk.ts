@@ -175,7 +175,7 @@ function tooLarge(file: string, size: number, maxBytes: number): MurmurError {
     file,
     field: 'size',
     problem: `is ${size} bytes, which exceeds the limit of ${maxBytes}`,
-    hint: 'download the file again from its source',
+    hint: 'check that this is the right file',
   });
 }
 
