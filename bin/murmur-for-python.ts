@@ -5,6 +5,7 @@ import { guardOutput } from '../src/support/printable.ts';
 import { printError } from './exit-status.ts';
 import { type CommandGroups, OTHERS, programFor } from './program.ts';
 import { runCommands } from './run-commands.ts';
+import { showProgress } from './show-progress.ts';
 import { exitOnBrokenOutput } from './stop-on-signals.ts';
 
 const PARENT_POLL_MS = 500;
@@ -53,6 +54,7 @@ function exitWithParent(): void {
   setInterval(check, PARENT_POLL_MS).unref();
 }
 
+showProgress();
 guardOutput(process.stdout);
 guardOutput(process.stderr);
 process.on('uncaughtException', (error) => process.exit(printError(error)));

@@ -9,8 +9,10 @@ import { enableCodeCache } from '../src/system/code-cache.ts';
 import { commands, examples } from './commands.ts';
 import { printError } from './exit-status.ts';
 import { programFor } from './program.ts';
+import { showProgress } from './show-progress.ts';
 import { exitOnBrokenOutput } from './stop-on-signals.ts';
 
+showProgress();
 guardOutput(process.stdout);
 guardOutput(process.stderr);
 // Report unexpected errors in one line too.

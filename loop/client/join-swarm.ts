@@ -1,5 +1,6 @@
 import { basename, extname } from 'node:path';
 import { configError } from '../../src/support/errors.ts';
+import { isLogLevelHidden } from '../../src/system/log-level.ts';
 import type { LogLevel } from '../process/loop-log.ts';
 import { type Responses, SIDECAR_PROTOCOL_VERSION } from '../process/messages.ts';
 import { STRATEGY_VARIABLE } from '../process/simulator-proxy.ts';
@@ -200,9 +201,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
 }
 
 function consoleLog(level: LogLevel): (message: string) => void {
-  const hiddenAt = level === 'info' ? ['warning', 'error', 'critical'] : ['error', 'critical'];
-  const isHidden = hiddenAt.includes(process.env['MURMUR_LOG_LEVEL']?.trim().toLowerCase() ?? '');
-  return isHidden ? () => {} : (message) => console.warn(`murmuration: ${message}`);
+  return isLogLevelHidden(level) ? () => {} : (message) => console.warn(`murmuration: ${message}`);
 }
 
 function optimizerOf(model: LayersModelLike | undefined): 'linear' | 'adaptive' {

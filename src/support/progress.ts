@@ -4,7 +4,7 @@ import { channel } from 'node:diagnostics_channel';
 export interface Progress {
   /** What is being done, such as `reading the table`. */
   readonly activity: string;
-  /** What is counted, in the singular, such as `row`. */
+  /** What is counted, in the singular, such as `row` or `byte`. */
   readonly unit: string;
   readonly total?: number | undefined;
   readonly done: number;

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { builtModule } from '../end-to-end/built-murmur.ts';
+import { builtModule, withoutProgress } from '../end-to-end/built-murmur.ts';
 
 export interface Ended {
   readonly status: number | null;
@@ -20,6 +20,6 @@ export function murmur(args: readonly string[], folder?: string, env: Record<str
     child.stdout.on('data', (chunk) => (stdout += chunk));
     child.stderr.on('data', (chunk) => (stderr += chunk));
     child.on('error', reject);
-    child.on('close', (status) => resolve({ status, stdout, stderr }));
+    child.on('close', (status) => resolve({ status, stdout, stderr: withoutProgress(stderr) }));
   });
 }

@@ -39,7 +39,7 @@ export class BuiltMurmur {
       env: { ...process.env, CI: 'true', ...env },
     });
     this.#child.stdout!.on('data', (chunk) => (this.stdout += chunk));
-    this.#child.stderr!.on('data', (chunk) => (this.stderr += chunk));
+    this.#child.stderr!.on('data', (chunk) => (this.stderr = withoutProgress(this.stderr + chunk)));
     this.ended = new Promise((resolve, reject) => {
       this.#child.on('error', reject);
       this.#child.on('close', (status, signal) =>
@@ -93,6 +93,11 @@ export class BuiltMurmur {
     if (this.groupRuns()) process.kill(-this.#child.pid!, 'SIGKILL');
     await this.ended;
   }
+}
+
+/** Removes the lines that long work prints, because a slow machine prints them for any work. */
+export function withoutProgress(stderr: string): string {
+  return stderr.replace(/^murmur: .+ \[[\d.]+ (s|min)\b.*\]\n/gm, '');
 }
 
 /** Polls until the condition holds. Only the test's timeout limits the wait. */

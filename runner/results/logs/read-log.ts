@@ -1,9 +1,11 @@
 import { createReadStream } from 'node:fs';
+import { basename } from 'node:path';
 import { pipeline, Readable } from 'node:stream';
 import { constants, createGunzip } from 'node:zlib';
 import * as z from 'zod';
 import { MAX_PEERS } from '../../../src/config/swarm-config.ts';
 import { detectEncoding, ENCODING_HEAD_BYTES } from '../../../src/support/decode-text.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import { parseEvent } from '../../events/event-schema.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
@@ -82,7 +84,11 @@ export async function readLog(file: string, events: FileSample): Promise<Omit<Lo
   const lines = new LineSplitter(MAX_LINE_BYTES, onLine, () => {
     foreignLines++;
   });
-  for await (const chunk of textChunks(file)) lines.push(chunk);
+  using progress = countProgress(`reading ${basename(file)}`, 'byte');
+  for await (const chunk of textChunks(file)) {
+    lines.push(chunk);
+    progress.advance(chunk.length);
+  }
   isOver = true;
   lines.end();
   return { file, runnerLines, foreignLines, isCut };
