@@ -1,5 +1,6 @@
 import type { Benchmark } from './benchmark.ts';
 import { ddpHosts } from './ddp-hosts.ts';
+import { features } from './features/features.ts';
 import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
@@ -18,6 +19,7 @@ export const benchmarks: readonly Benchmark[] = [
   rivals,
   shapedLinks,
   onLink,
+  features,
   speedUp,
   superlinear,
   scaling,

@@ -12,21 +12,21 @@ export const hasSsh = existsSync(SSHD) && spawnSync('ssh', ['-V']).status === 0;
 export const RUNS = '.local/state/murmuration/runs';
 export const LOGIN = 'sh -c "$SSH_ORIGINAL_COMMAND"';
 
-export async function createSshKeys(workplace: Workplace): Promise<void> {
+export async function createSshKeys(workplace: Pick<Workplace, 'path'>): Promise<void> {
   await mkdir('/run/sshd', { recursive: true });
   for (const key of ['host', 'client'])
     spawnSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', workplace.path(key)]);
 }
 
 /** Returns the ssh command of the host `launcher`. */
-export function sshCommand(workplace: Workplace, hosts: Hosts): string {
+export function sshCommand(workplace: Pick<Workplace, 'path'>, hosts: Hosts): string {
   const options = '-F /dev/null -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=ERROR';
   return `${hosts.on('launcher').join(' ')} ssh ${options} -i ${workplace.path('client')}`;
 }
 
 /** Starts an sshd whose logins print a banner without a final newline, and back up every model on the host. */
 export async function startSshd(
-  workplace: Workplace,
+  workplace: Pick<Workplace, 'path'>,
   hosts: Hosts,
   host: string,
   folder: string,

@@ -10,11 +10,11 @@ function screen(output = {}) {
   let nowMs = 0;
   const line = new ProgressLine({ ...output, write: (text) => written.push(text) }, { nowMs: () => nowMs });
   const listening = onProgress((progress) => line.update(progress));
-  const wait = (ms) => {
+  const wait = (ms: number) => {
     nowMs += ms;
   };
   /** Counts one row per second. */
-  const work = (activity, seconds) => {
+  const work = (activity: string, seconds: number) => {
     using progress = countProgress(activity, 'row', seconds);
     for (let second = 0; second < seconds; second++) {
       wait(1000);
