@@ -31,6 +31,14 @@ export const WEBRTC_LIBRARIES: readonly Component[] = (
   ] as const
 ).map(([name, license, authors]) => ({ name, license, authors, source: `https://github.com/${name}` }));
 
+/** The code in trainer/formats/onnx/schema is generated from ONNX's schema. */
+export const ONNX_SCHEMA: Component = {
+  name: 'onnx/onnx',
+  license: 'Apache-2.0',
+  authors: 'ONNX Project Contributors',
+  source: 'https://github.com/onnx/onnx',
+};
+
 export function bundledPackages(...builds: readonly Metafile[]): Component[] {
   const folders = builds
     .flatMap(({ inputs }) => Object.keys(inputs))

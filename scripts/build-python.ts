@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
-import { bundledPackages, NOTICES_FILE, noticesOf, packageIn, WEBRTC_LIBRARIES } from './build-notices.ts';
+import { bundledPackages, NOTICES_FILE, noticesOf, ONNX_SCHEMA, packageIn, WEBRTC_LIBRARIES } from './build-notices.ts';
 
 export const PACKAGE = 'python/src/murmuration';
 export const SIMD_ADDONS = ['avx2', 'avx512'].map((build) => `src/kernels/simd-${build}.node`);
@@ -101,6 +101,7 @@ export async function bundleForPython(): Promise<void> {
     ...bundledPackages(...builds.map(({ metafile }) => metafile)),
     ...copied.map(packageIn),
     ...WEBRTC_LIBRARIES,
+    ONNX_SCHEMA,
   ];
   writeFileSync(join(PACKAGE, NOTICES_FILE), noticesOf(components));
 }

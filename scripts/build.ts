@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, transform } from 'esbuild';
 import { VERSION } from '../src/version.ts';
-import { bundledPackages, NOTICES_FILE, noticesOf, packageIn } from './build-notices.ts';
+import { bundledPackages, NOTICES_FILE, noticesOf, ONNX_SCHEMA, packageIn } from './build-notices.ts';
 import { copyPackages } from './build-packages.ts';
 import { buildConstants, bundleForPython, optionalAddon, PACKAGE, SIMD_ADDONS } from './build-python.ts';
 
@@ -195,7 +195,7 @@ for (const { path, text } of outputFiles) {
 cpSync(kernels, join(made, kernels), { recursive: true, preserveTimestamps: true });
 for (const addon of SIMD_ADDONS) cpSync(addon, join(made, addon));
 const copied = copyPackages(made).map(packageIn);
-writeFileSync(join(made, NOTICES_FILE), noticesOf([...bundledPackages(metafile), ...copied]));
+writeFileSync(join(made, NOTICES_FILE), noticesOf([...bundledPackages(metafile), ...copied, ONNX_SCHEMA]));
 await bundleForPython();
 cpSync(join(PACKAGE, 'agent.mjs'), join(made, 'runner/ssh/agent.mjs'));
 cpSync(join(PACKAGE, 'task.mjs'), join(made, 'runner/scheduler/task.mjs'));
