@@ -10,6 +10,11 @@ const MAX_CONFIG_BYTES = 2 ** 24;
 
 /** Exports a file that an own loop has saved. Throws FILE_INVALID or CONFIG_INVALID. */
 export async function exportNamed(path: string, to: string, out: string): Promise<void> {
+  if (to === 'onnx') {
+    const hint =
+      "load them into your model with murmuration.load, and use its framework's exporter, such as torch.onnx";
+    throw unsupported(`${path} was written by swarm.save, and holds weights without layers`, hint);
+  }
   if (to === 'tfjs') throw unsupported(`${path} holds weights without layers`, 'use safetensors or compressed-tensors');
   const file = await openNamedModelFile(path);
   if (to === 'safetensors') return saveOutput([[out, exportSafetensors(file, new Set())]], [path]);

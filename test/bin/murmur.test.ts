@@ -76,8 +76,8 @@ describe('bad input is rejected with status 2 and one line that names the field 
     [['evaluate', 'FOLDER/broken.mur'], /required option '--data <folder>' not specified/],
     [['export', 'FOLDER/broken.mur', '--to', 'tfjs', '--out', 'FOLDER/new'], /broken.mur: version/],
     [
-      ['export', 'FOLDER/broken.mur', '--to', 'onnx', '--out', 'FOLDER/new'],
-      /Allowed choices are safetensors, compressed-tensors, tfjs/,
+      ['export', 'FOLDER/broken.mur', '--to', 'coreml', '--out', 'FOLDER/new'],
+      /Allowed choices are onnx, safetensors, compressed-tensors, tfjs/,
     ],
     [['plan', 'quickstart', '--out', 'FOLDER/text.json/a'], /^--out: cannot write/],
     [

@@ -35,6 +35,15 @@ export function usageMetadata(container: Pick<Container, 'model' | 'usage'>): Us
   };
 }
 
+/** Returns the model's name, fingerprint and usage for formats whose metadata are strings. Other values become JSON. */
+export function textMetadata(container: Omit<Container, 'tensors'>): Record<string, string> {
+  const texts = Object.entries(usageMetadata(container)).map(([key, value]) => [
+    key,
+    typeof value === 'string' ? value : JSON.stringify(value),
+  ]);
+  return { model: container.model.name, fingerprint: container.fingerprint, ...Object.fromEntries(texts) };
+}
+
 /** Reverses `usageMetadata`. Returns null for any other metadata. */
 export function usageFromMetadata(metadata: unknown): Usage | null {
   const { task, preparation, tokenizer: json } = (metadata ?? {}) as Partial<UsageMetadata>;
