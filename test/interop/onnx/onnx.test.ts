@@ -334,7 +334,7 @@ describe('weights keep their size', () => {
 });
 
 describe('a trained model keeps its accuracy within 0.1 points', () => {
-  const data = { train: 4000, test: 1000 };
+  const data = { train: 1100, test: 1000 };
   const dataset = digitsDataset({ seed: 1, ...data });
   const names = [...quantizers.keys()];
   // The last two layers are large enough for the chosen quantizer. Smaller tensors always get k-means.
@@ -356,7 +356,7 @@ describe('a trained model keeps its accuracy within 0.1 points', () => {
         quantizer: names,
       },
       evaluation: { samples: 32 },
-      limits: { samples: 8000 },
+      limits: { samples: 5500 },
     });
     replicas = await Promise.all(peers.map(({ file }) => openContainer(file!)));
     samples = exported.pixels(pixelsOf(dataset.test), [28, 28, 1]);

@@ -52,7 +52,14 @@ function levelsOf({ codes, codebook }: CodedTensor): Levels {
   }
   const values = [...counts.keys()].sort((one, other) => counts.get(other)! - counts.get(one)!);
   const indexOfCode = decoded.map((value) => values.indexOf(value));
-  return { values, indices: codes.map((code) => indexOfCode[code]!) };
+  return { values, indices: translated(codes, indexOfCode) };
+}
+
+/** Looks up each byte in a table. A loop is several times as fast as `map`. */
+function translated(bytes: Uint8Array, table: readonly number[]): Uint8Array {
+  const result = new Uint8Array(bytes.length);
+  for (let i = 0; i < bytes.length; i++) result[i] = table[bytes[i]!]!;
+  return result;
 }
 
 function addCodebook(graph: Graph, spec: TensorSpec, levels: Levels): Value {
@@ -65,8 +72,9 @@ function addIndices(graph: Graph, { name, shape }: TensorSpec, { values, indices
     addCompactTensor(graph, { name, shape, entries, storedType, type: 'INT32' });
   if (values.length <= NIBBLE_VALUES) return store(indices, 'UINT4');
   if (values.length > NIBBLE_VALUES + 1) return store(indices, 'UINT8');
-  const nibbles = indices.map((index) => Math.min(index, ESCAPE));
-  const escaped = indices.filter((index) => index >= ESCAPE);
+  const nibbles = translated(indices, [...Array(NIBBLE_VALUES).keys(), ESCAPE]);
+  const escaped: number[] = [];
+  for (let i = 0; i < indices.length; i++) if (nibbles[i] === ESCAPE) escaped.push(indices[i]!);
   const bits = addMask(graph, `${name}/escapes`, escaped, (index) => index > ESCAPE);
   return graph.call(resolveEscapes, [store(nibbles, 'UINT4'), graph.constant('INT32', ESCAPE), bits]);
 }
@@ -76,7 +84,7 @@ function addGrid(graph: Graph, { name, shape }: TensorSpec, { indices }: Levels,
     name,
     // ONNX Runtime would fuse a dequantized matrix with its product, and round the activations to 8 bits there.
     shape: [indices.length],
-    entries: new Int8Array(indices.map((index) => grid.integers[index]!).buffer),
+    entries: new Int8Array(translated(indices, grid.integers).buffer),
     storedType: grid.integers.every(isInt4) ? 'INT4' : 'INT8',
     // By default, ONNX Runtime dequantizes in every run, and it does that several times as fast from 8 bits as from 4.
     type: 'INT8',
