@@ -1,4 +1,4 @@
-import { mkdtemp, rename, rm, stat } from 'node:fs/promises';
+import { mkdtemp, readdir, rename, rm, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -23,8 +23,8 @@ const ALWAYS_FUSE = '--param=avoid-fma-max-bits=0';
 /** Whether the compiled kernels exist and are at least as new as their sources. */
 export async function hasNativeKernels(folder: string): Promise<boolean> {
   const changed = async (name: string) => (await stat(join(folder, name)).catch(() => null))?.mtimeMs ?? 0;
-  const names = ['kernels', 'tiled-convolution', 'threads', 'vectors', 'addon', 'module'];
-  const sources = await Promise.all(names.map((name) => changed(`${name}.cc`)));
+  const names = (await readdir(folder)).filter((name) => name.endsWith('.cc'));
+  const sources = await Promise.all(names.map(changed));
   return (await changed(nativeKernelsFile())) >= Math.max(...sources);
 }
 
