@@ -16,7 +16,7 @@ import { withSoftTargets } from '../tasks/soft-targets.ts';
 import type { Task } from '../tasks/task.ts';
 import { forwardPass, inputsOf, variablesOf } from './forward-pass.ts';
 import { Recording } from './recorded-step.ts';
-import type { WasmBackend } from './wasm/wasm-backend.ts';
+import { type WasmBackend, written } from './wasm/wasm-backend.ts';
 
 /** Maximum number of batch sizes for which a recorded step is cached. */
 const MAX_RECORDINGS = 4;
@@ -116,21 +116,18 @@ export class HostGradient {
   ): number {
     let loss = 0;
     const { inputShape, layout } = this.#spec;
-    const written = (values: Float32Array, shape: readonly number[]): TensorInfo => ({
-      dataId: on.write(values, shape, 'float32'),
-      shape: shape as number[],
-      dtype: 'float32',
-    });
     const given = [
-      written(batch.inputs, [batch.count, ...inputShape]),
-      ...layout.tensors.map(({ offset, size, shape }) => written(parameters.subarray(offset, offset + size), shape)),
+      written(batch.inputs, [batch.count, ...inputShape], on),
+      ...layout.tensors.map(({ offset, size, shape }) =>
+        written(parameters.subarray(offset, offset + size), shape, on),
+      ),
     ];
     const errorsOf = (outputs: TensorInfo) => {
       const gradient = new Float32Array(outputs.shape.reduce((product, side) => product * side, 1));
       loss = withSoftTargets(this.#task, batch).loss(on.typedArrayFromHeap(outputs), batch.targets, gradient);
-      return written(gradient, outputs.shape);
+      return written(gradient, outputs.shape, on);
     };
-    recording.replay(given, errorsOf, (gradient, index) => this.#put(gradient, index, into));
+    recording.replay(given, (gradient, index) => this.#put(gradient, index, into), errorsOf);
     return loss;
   }
 

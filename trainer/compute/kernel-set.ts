@@ -16,12 +16,27 @@ const kernelNames = [
   'foldedGradient',
   'convolveInTiles',
   'filterGradientInTiles',
-  'gated',
-  'gatedGradient',
+  'depthwise',
+  'depthwiseInputGradient',
+  'depthwiseFilterGradient',
+  'activate',
+  'activateGradient',
   'rectified',
   'rectifiedGradient',
+  'dropoutMask',
+  'combine',
   'sumRows',
-  'poolGradient',
+  'copyRows',
+  'gatherRows',
+  'sumSegments',
+  'maxPoolGradient',
+  'averagePoolGradient',
+  'averageRows',
+  'averageRowsGradient',
+  'maxRows',
+  'maxRowsGradient',
+  'normalizeGroups',
+  'normalizeGroupsGradient',
   'normalizeRows',
   'normalizeRowsGradient',
   'normalizeColumns',
@@ -38,6 +53,9 @@ export type KernelSetName = 'portable' | 'native';
 
 /** Stack size of the WebAssembly kernels. */
 const STACK_BYTES = 2 ** 16;
+
+/** A product with at most this many rows is limited by memory, and `kernels.cc` has a faster path for it. */
+const FEW_ROWS = 4;
 
 const MAX_CODE_BYTES = 2 ** 20;
 
@@ -88,7 +106,11 @@ function portable(): KernelSet {
   const set = functions as unknown as KernelSet;
   return {
     ...set,
-    multiply: (...given) => (isNative() ? multiplyNatively(wasm.asm.memory.buffer, given) : set.multiply(...given)),
+    multiply(...given) {
+      const [, , , , , , , rows] = given as Arguments;
+      if (isNative() && rows > FEW_ROWS) multiplyNatively(wasm.asm.memory.buffer, given);
+      else set.multiply(...given);
+    },
   };
 }
 

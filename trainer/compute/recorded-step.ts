@@ -52,8 +52,8 @@ interface Call {
 }
 
 /**
- * A trace of the kernel calls in one training step. Replaying it skips the bookkeeping of TensorFlow.js, which costs as
- * much as small kernels do. A trace is valid for all minibatches of one size, unless a layer is random.
+ * A trace of the kernel calls in one training step or forward pass. Replaying it skips the bookkeeping of TensorFlow.js,
+ * which costs as much as small kernels do. A trace is valid for all minibatches of one size, unless a layer is random.
  */
 export class Recording {
   readonly #backend: RecordedBackend;
@@ -64,10 +64,10 @@ export class Recording {
   readonly #constants = new Map<number, TensorInfo>();
   #count = 0;
   #given: readonly number[] = [];
-  #outputs = 0;
-  #errors = 0;
-  /** Number of calls in the forward pass. */
-  #forward = 0;
+  /** In a training step: the outputs, their gradient, and the number of calls in the forward pass. */
+  #outputs: number | null = null;
+  #errors: number | null = null;
+  #forward = -1;
   #results: readonly number[] = [];
 
   constructor(backend: WasmBackend) {
@@ -106,24 +106,24 @@ export class Recording {
    * Replays the recorded step.
    *
    * @param given New values for the tensors passed to `during`. They are disposed afterward.
-   * @param errorsOf Returns the gradient of the loss with respect to the outputs.
    * @param take Called with each result.
+   * @param errorsOf In a training step, returns the gradient of the loss with respect to the outputs.
    */
   replay(
     given: readonly TensorInfo[],
-    errorsOf: (outputs: TensorInfo) => TensorInfo,
     take: (result: TensorInfo, index: number) => void,
+    errorsOf?: (outputs: TensorInfo) => TensorInfo,
   ): void {
     const tensors: TensorInfo[] = [];
     for (const [number, tensor] of this.#constants) tensors[number] = tensor;
     for (const [index, number] of this.#given.entries()) tensors[number] = given[index]!;
     for (const [position, call] of this.#calls.entries()) {
-      if (position === this.#forward) tensors[this.#errors] = errorsOf(tensors[this.#outputs]!);
+      if (position === this.#forward) tensors[this.#errors!] = errorsOf!(tensors[this.#outputs!]!);
       this.#call(call, tensors);
     }
     for (const [index, number] of this.#results.entries()) take(tensors[number]!, index);
     for (const number of new Set([...this.#given, ...this.#results, this.#outputs, this.#errors])) {
-      if (!this.#constants.has(number)) this.#backend.disposeData(tensors[number]!.dataId);
+      if (number !== null && !this.#constants.has(number)) this.#backend.disposeData(tensors[number]!.dataId);
     }
   }
 
@@ -134,6 +134,8 @@ export class Recording {
 
   called(kernelFunc: KernelFunc, { inputs, attrs }: Arguments, outputs: TensorInfo | TensorInfo[]): void {
     const given = Object.entries(inputs).filter((entry): entry is [string, TensorInfo] => Boolean(entry[1]));
+    // A call on constants is not replayed. Its outputs become constants when they are first used.
+    if (given.length > 0 && given.every(([, tensor]) => this.#isConstant(tensor))) return;
     this.#calls.push({
       kernelFunc,
       inputs: given.map(([name, tensor]) => [name, this.#numberOf(tensor)] as const),
@@ -162,6 +164,11 @@ export class Recording {
     this.#numbers.set(dataId, shapes);
     if (!shapes.has(shape.join())) shapes.set(shape.join(), this.#count);
     return this.#count++;
+  }
+
+  #isConstant({ dataId, shape }: TensorInfo): boolean {
+    const known = this.#numbers.get(dataId)?.get(shape.join());
+    return known === undefined || this.#constants.has(known);
   }
 
   /** Returns a tensor's number. A tensor that is neither an input nor a kernel's output is treated as a constant. */

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { isFailure } from '../../../src/support/errors.ts';
 import { seededRandom } from '../../../src/support/random.ts';
@@ -9,6 +9,7 @@ import { useKernelThreads } from '../../../trainer/compute/kernel-set.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
+import { network } from '../../../trainer/models/network.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
 import { needing } from '../../support/backends.ts';
 
@@ -22,7 +23,8 @@ it('kernels.wasm matches its source (if not, run build-portable.sh)', () => {
   const { Module } = (globalThis as unknown as { WebAssembly: Assembly }).WebAssembly;
   const [section] = Module.customSections(new Module(readFileSync(new URL('kernels.wasm', folder))), 'source');
   const source = createHash('sha256');
-  for (const file of ['kernels.cc', 'tiled-convolution.cc']) source.update(readFileSync(new URL(file, folder)));
+  const files = readdirSync(folder).filter((name) => name.endsWith('.cc'));
+  for (const file of files.toSorted()) source.update(readFileSync(new URL(file, folder)));
   expect(Buffer.from(section!).toString()).toBe(source.digest('hex'));
 });
 
@@ -38,11 +40,21 @@ it('the native kernels load if a compiler is installed, and otherwise the error 
   expect(String(refusal)).toContain('murmur setup kernels');
 });
 
-it.each(['lenet-300-100', 'lenet-5', 'resnet-8', 'gpt-char'])(
+/** Its channel counts are no multiples of a vector's width, and its layers are large enough for several threads. */
+const mobile = network([28, 28, 1], (layers, input) => {
+  let x = layers.Conv2D(input, { filters: 21, kernelSize: 3, padding: 'same', activation: 'mish' });
+  x = layers.BatchNormalization(layers.DepthwiseConv2D(x, { kernelSize: 3, padding: 'same', depthMultiplier: 2 }));
+  x = layers.GroupNormalization(layers.Dropout(x, { rate: 0.1 }), { groups: 6 });
+  x = layers.Multiply([x, layers.Reshape(layers.GlobalMaxPooling2D(x), { targetShape: [1, 1, 42] })]);
+  x = layers.SeparableConv2D(layers.AveragePooling2D(x), { filters: 19, kernelSize: 5, activation: 'gelu' });
+  return layers.Dense(layers.GlobalAveragePooling2D(x), { units: 10 });
+});
+
+it.each(['lenet-300-100', 'lenet-5', 'resnet-8', 'gpt-char', 'mobile'])(
   'native gradients do not depend on the thread count and match the portable ones up to rounding: %s',
   needing('native'),
   async (name) => {
-    const { topology } = topologyOf(name);
+    const topology = name === 'mobile' ? mobile.toJSON() : topologyOf(name).topology;
     const compute = await createCompute({ topology, backend: 'native' });
     const { layout, inputShape, outputShape } = modelSpecOf(topology);
     const random = seededRandom(1);

@@ -19,9 +19,9 @@ export function normalTensor(shape: number[], random: Random): Tensor {
   );
 }
 
-/** Asserts that `work` gives the same result on `wasm` as on `cpu`. */
-export function expectSame(work: () => Tensor, tolerance = 2e-5): void {
-  const ours = on('wasm', work);
+/** Asserts that `work` gives the same result on `wasm`, or on `native`, as on `cpu`. */
+export function expectSame(work: () => Tensor, tolerance = 2e-5, tested: BackendName = 'wasm'): void {
+  const ours = on(tested, work);
   const oracle = on('cpu', work);
   expect(ours.shape).toEqual(oracle.shape);
   // The tolerance is relative to the largest entry, because the backends sum in different orders.
@@ -32,8 +32,8 @@ export function expectSame(work: () => Tensor, tolerance = 2e-5): void {
 
 /** Runs `work` on a backend and returns its values. It must not leak tensors. */
 function on(name: BackendName, work: () => Tensor): { shape: number[]; data: Float32Array } {
-  void setBackend(name);
-  useKernels('portable');
+  void setBackend(name === 'native' ? 'wasm' : name);
+  useKernels(name === 'native' ? 'native' : 'portable');
   const held = backend().numDataIds();
   let shape: number[] = [];
   let data = new Float32Array(0);

@@ -1,6 +1,6 @@
-// Compute kernels for a training step, on plain float32 memory. This file is compiled to WebAssembly (the portable
-// kernels) and once per native instruction set. LANES is the SIMD width in floats. The kernels do not allocate: the
-// caller provides scratch memory.
+// Compute kernels on plain float32 memory. This file has the matrix products, and includes the other kernels at its end.
+// It is compiled to WebAssembly (the portable kernels) and once per native instruction set. LANES is the SIMD width in
+// floats. The kernels do not allocate: the caller provides scratch memory.
 #ifndef LANES
 #define LANES 4
 #endif
@@ -45,6 +45,9 @@ inline void inParts(const Parts& parts, float* scratch, const Work& work) {
 #ifndef __wasm__
 #include "threads.cc"
 #endif
+#if LANES > 4
+#include <immintrin.h>
+#endif
 
 namespace KERNEL_SET {
 namespace {
@@ -68,16 +71,26 @@ inline Vector all(float value) { return Vector{} + value; }
 inline Vector larger(Vector a, Vector b) { return a < b ? b : a; }
 inline Vector smaller(Vector a, Vector b) { return a > b ? b : a; }
 
-/** Loads `count` floats and fills the rest of the vector with zeros. */
+// `loadPart` loads `count` floats and fills the rest of the vector with zeros. Neither function touches other memory.
+#if LANES == 16
+inline Vector loadPart(const float* from, int count) { return (Vector)_mm512_maskz_loadu_ps((1 << count) - 1, from); }
+inline void storePart(float* to, Vector value, int count) { _mm512_mask_storeu_ps(to, (1 << count) - 1, (__m512)value); }
+#elif LANES == 8
+inline __m256i firstLanes(int count) { return (__m256i)(Integers{0, 1, 2, 3, 4, 5, 6, 7} < count); }
+inline Vector loadPart(const float* from, int count) { return (Vector)_mm256_maskload_ps(from, firstLanes(count)); }
+inline void storePart(float* to, Vector value, int count) { _mm256_maskstore_ps(to, firstLanes(count), (__m256)value); }
+#else
 inline Vector loadPart(const float* from, int count) {
-  Vector x{};
-  for (int i = 0; i < count; i++) x[i] = from[i];
-  return x;
+  return Vector{count > 0 ? from[0] : 0, count > 1 ? from[1] : 0, count > 2 ? from[2] : 0, 0};
 }
+inline void storePart(float* to, Vector value, int count) {
+  for (int i = 0; i < LANES - 1; i++) if (i < count) to[i] = value[i];
+}
+#endif
 inline Vector loadSome(const float* from, int count) { return count >= LANES ? load(from) : loadPart(from, count); }
 inline void storeSome(float* to, Vector value, int count) {
   if (count >= LANES) store(to, value);
-  else for (int i = 0; i < count; i++) to[i] = value[i];
+  else storePart(to, value, count);
 }
 inline Vector onlyFirst(Vector x, int count) { return count >= LANES ? x : loadPart((const float*)&x, count); }
 
@@ -85,6 +98,23 @@ inline float sum(Vector x) {
   float total = 0;
   for (int i = 0; i < LANES; i++) total += x[i];
   return total;
+}
+
+/** Swaps the off-diagonal blocks of STEP x STEP entries in a square of vectors, and then all smaller ones: a transposition. */
+template <int STEP = LANES / 2, int... LANE>
+inline __attribute__((always_inline)) void transpose(Vector (&square)[LANES]) {
+  if constexpr (sizeof...(LANE) < LANES) {
+    transpose<STEP, LANE..., sizeof...(LANE)>(square);
+  } else {
+#pragma GCC unroll 16
+    for (int i = 0; i < LANES; i++) {
+      if (i & STEP) continue;
+      const Vector upper = square[i], lower = square[i + STEP];
+      square[i] = __builtin_shufflevector(upper, lower, (LANE & STEP ? LANES + LANE - STEP : LANE)...);
+      square[i + STEP] = __builtin_shufflevector(upper, lower, (LANE & STEP ? LANES + LANE : LANE + STEP)...);
+    }
+    if constexpr (STEP > 1) transpose<STEP / 2>(square);
+  }
 }
 
 /** Computes exp(x) to within 2 ULP, using the polynomial from Cephes. */
@@ -236,6 +266,17 @@ void pack(const float* b, long bRow, long bColumn, int depth, int columns, float
     }
     if (wide < width) __builtin_memset(panels, 0, sizeof(float) * width * depth);
     int k = 0;
+    for (; bRow == 1 && wide == width && k + LANES <= depth; k += LANES) {
+      for (int j = 0; j < width; j += LANES) {
+        Vector square[LANES];
+        for (int i = 0; i < LANES; i++) {
+          square[i] = load(b + (j + i) * bColumn + k);
+          __builtin_prefetch(b + (j + i + width) * bColumn + k);
+        }
+        transpose(square);
+        for (int i = 0; i < LANES; i++) store(panels + (k + i) * width + j, square[i]);
+      }
+    }
     for (; k + 8 <= depth; k += 8) {  // Eight rows at a time, to use each cache line fully.
       for (int j = 0; j < wide; j++) {
         const float* from = b + j * bColumn + k * bRow;
@@ -249,17 +290,66 @@ void pack(const float* b, long bRow, long bColumn, int depth, int columns, float
 /** Number of floats of scratch memory that a product needs. */
 constexpr int PRODUCT_SCRATCH = DEPTH * (COLUMNS + TILE_ROWS);
 
+/** A product with at most this many rows is limited by reading `b` from memory. */
+constexpr int FEW_ROWS = 4;
+
+/** Adds STEPS rows of `b`, times their entries in each row of `a`, to `sums`, whose rows are COLUMNS apart. */
+template <int STEPS>
+inline void addRowsOf(const Rows& a, int rows, const float* b, long bRow, int columns, float* sums) {
+  for (int r = 0; r < rows; r++, sums += COLUMNS) {
+    float entries[STEPS];
+    for (int i = 0; i < STEPS; i++) entries[i] = a.at[r * a.row + i * a.entry];
+    const auto add = [&](int j, int count) {
+      Vector total = load(sums + j);
+      for (int i = 0; i < STEPS; i++) {
+        total += loadSome(b + i * bRow + j, count) * entries[i];
+        __builtin_prefetch(b + (i + STEPS) * bRow + j);
+      }
+      store(sums + j, total);
+    };
+    int j = 0;
+    for (; j + LANES <= columns; j += LANES) add(j, LANES);
+    if (j < columns) add(j, columns - j);
+  }
+}
+
+/** Multiplies a few rows by a row-major `b`, which it reads in order instead of packing it. It adds in the order of `tile`. */
+void fewRowsTimes(Rows a, int rows, const float* b, long bRow, float* c, long cRow, int columns, const Epilogue& epilogue, float* sums) {
+  constexpr int STEPS = 8;
+  for (int r = 0; r < rows; r++) for (int j = 0; j < columns; j += LANES) store(sums + r * COLUMNS + j, Vector{});
+  int k = 0;
+  for (; k + STEPS <= a.length; k += STEPS, a.at += STEPS * a.entry) addRowsOf<STEPS>(a, rows, b + k * bRow, bRow, columns, sums);
+  for (; k < a.length; k++, a.at += a.entry) addRowsOf<1>(a, rows, b + k * bRow, bRow, columns, sums);
+  for (int r = 0; r < rows; r++, c += cRow, sums += COLUMNS) {
+    for (int j = 0; j < columns; j += LANES) {
+      Vector value = load(sums + j);
+      if (epilogue.add) value += loadSome(c + j, columns - j);
+      if (epilogue.bias) value += loadSome(epilogue.bias + j, columns - j);
+      storeSome(c + j, epilogue.relu ? larger(value, Vector{}) : value, columns - j);
+    }
+  }
+}
+
 void partOfProduct(const float* a, long aRow, long aColumn, const float* b, long bRow, long bColumn, float* c, long cRow,
              int rows, int columns, int inner, float* scratch, const Epilogue& whole) {
   float* packed = scratch + DEPTH * COLUMNS;
-  for (int j = 0; j < columns; j += COLUMNS) {
-    const int wide = least(COLUMNS, columns - j);
+  const bool isStreamed = rows <= FEW_ROWS && bColumn == 1;
+  // For a few rows, a transposed `b` is packed one panel at a time, which stays in the L1 cache.
+  const int atOnce = rows <= FEW_ROWS && !isStreamed ? LANES * WIDE : COLUMNS;
+  for (int j = 0; j < columns; j += atOnce) {
+    const int wide = least(atOnce, columns - j);
     for (int k = 0; k < inner; k += DEPTH) {
       const int depth = least(DEPTH, inner - k);
       const bool last = k + depth == inner;
       const Epilogue epilogue{whole.add || k > 0, last && whole.bias ? whole.bias + j : nullptr, last && whole.relu};
-      pack(b + k * bRow + j * bColumn, bRow, bColumn, depth, wide, scratch);
-      timesPanels({a + k * aColumn, aRow, aColumn, 1, depth, 0}, rows, scratch, c + j, cRow, wide, epilogue, packed);
+      const Rows left{a + k * aColumn, aRow, aColumn, 1, depth, 0};
+      const float* right = b + k * bRow + j * bColumn;
+      if (isStreamed) {
+        fewRowsTimes(left, rows, right, bRow, c + j, cRow, wide, epilogue, scratch);
+        continue;
+      }
+      pack(right, bRow, bColumn, depth, wide, scratch);
+      timesPanels(left, rows, scratch, c + j, cRow, wide, epilogue, packed);
     }
   }
 }
@@ -277,27 +367,6 @@ void product(const float* a, long aRow, long aColumn, const float* b, long bRow,
     const Epilogue here{epilogue.add, epilogue.bias ? epilogue.bias + from : nullptr, epilogue.relu};
     partOfProduct(a, aRow, aColumn, b + from * bColumn, bRow, bColumn, c + from, cRow, rows, to - from, inner, own, here);
   });
-}
-
-/** Computes sigmoid(a x + b x^3), the gate of SiLU and of the tanh approximation of GELU. */
-inline Vector gate(Vector x, float a, float b) { return 1 / (1 + exponential(-x * (a + b * x * x))); }
-
-/** Applies softmax to each row in tap. If `causal` is set, entries above the diagonal become 0. */
-void softmax(float* scores, int positions, float scale, bool causal) {
-  for (int row = 0; row < positions; row++, scores += positions) {
-    const int count = causal ? row + 1 : positions;
-    float most = scores[0];
-    for (int i = 1; i < count; i++) most = scores[i] > most ? scores[i] : most;
-    Vector total{};
-    for (int i = 0; i < count; i += LANES) {
-      const Vector e = onlyFirst(exponential((loadSome(scores + i, count - i) - most) * scale), count - i);
-      storeSome(scores + i, e, count - i);
-      total += e;
-    }
-    const float share = 1 / sum(total);
-    for (int i = 0; i < count; i++) scores[i] *= share;
-    for (int i = count; i < positions; i++) scores[i] = 0;
-  }
 }
 
 /** The geometry of a zero-padded image. If `dilationHeight` or `dilationWidth` exceeds 1, zeros also separate the pixels. */
@@ -446,300 +515,22 @@ namespace {
 /** Cost of one entry in a memory-bound operation, in multiplications. */
 constexpr int READ = 16;
 
-/** Calls `work(i)` at the start index of every SIMD vector. `cost` is the cost per entry. */
+/** Calls `work(i, count)` for every SIMD vector in [from, to). `count` is a constant for all but a partial last vector. */
 template <typename Work>
-inline void vectorwise(int count, long cost, const Work& work) {
-  inParts({count, LANES, cost, 0}, nullptr, [&](int from, int to, float*) {
-    for (int i = from; i < to; i += LANES) work(i);
-  });
-}
-}  // namespace
-
-KERNEL(gated)(const float* x, float* y, int count, float a, float b) {
-  vectorwise(count, READ, [=](int i) {
-    const Vector v = loadSome(x + i, count - i);
-    storeSome(y + i, v * gate(v, a, b), count - i);
-  });
+inline __attribute__((always_inline)) void eachVector(int from, int to, const Work& work) {
+  for (; from + LANES <= to; from += LANES) work(from, LANES);
+  if (from < to) work(from, to - from);
 }
 
-KERNEL(gatedGradient)(const float* x, const float* dy, float* dx, int count, float a, float b) {
-  vectorwise(count, READ, [=](int i) {
-    const Vector v = loadSome(x + i, count - i), open = gate(v, a, b);
-    const Vector slope = open + v * open * (1 - open) * (a + 3 * b * v * v);
-    storeSome(dx + i, loadSome(dy + i, count - i) * slope, count - i);
-  });
+/** Like `eachVector`, but on several threads. */
+template <typename Work>
+inline void vectorwise(int count, const Work& work) {
+  inParts({count, LANES, READ, 0}, nullptr, [&](int from, int to, float*) { eachVector(from, to, work); });
 }
 
-/** ReLU. */
-KERNEL(rectified)(const float* x, float* y, int count) {
-  vectorwise(count, READ, [=](int i) { storeSome(y + i, larger(loadSome(x + i, count - i), Vector{}), count - i); });
-}
-
-/** The gradient of ReLU. `dx` may alias `dy`. */
-KERNEL(rectifiedGradient)(const float* y, const float* dy, float* dx, int count) {
-  vectorwise(count, READ, [=](int i) {
-    const Vector error = loadSome(dy + i, count - i);
-    storeSome(dx + i, loadSome(y + i, count - i) > Vector{} ? error : Vector{}, count - i);
-  });
-}
-
-namespace {
-inline Vector chosen(Integers where, Vector a, Vector b) { return where ? a : b; }
-inline float chosen(bool where, float a, float b) { return where ? a : b; }
-inline void read(const float* from, Vector& to) { to = load(from); }
-inline void read(const float* from, float& to) { to = *from; }
-inline void write(float* to, Vector value) { store(to, value); }
-inline void write(float* to, float value) { *to = value; }
-
-/** Routes one window's gradient to its first maximum. `Number` is one channel or a vector of channels. */
-template <typename Number>
-inline void routeGradient(const float* x, const float* y, const float* dy, float* dx, int rows, int columns, int channels, long line) {
-  Number most, error, entry, sum;
-  read(y, most);
-  read(dy, error);
-  for (int i = 0; i < rows; i++) {
-    for (long at = i * line; at < i * line + (long)columns * channels; at += channels) {
-      read(x + at, entry);
-      read(dx + at, sum);
-      const auto isMost = entry == most;
-      write(dx + at, sum + chosen(isMost, error, Number{}));
-      error = chosen(isMost, Number{}, error);
-    }
-  }
-}
-}  // namespace
-
-/** The gradient of max pooling. */
-KERNEL(poolGradient)(const float* x, const float* y, const float* dy, float* dx, int count, int height, int width, int channels,
-                     int filterHeight, int filterWidth, int outHeight, int outWidth, int strideHeight, int strideWidth, int top, int left) {
-  const long line = (long)width * channels;
-  const int windows = outHeight * outWidth;
-  inParts({count, 1, READ * line * height, 0}, nullptr, [=](int from, int to, float*) {
-    __builtin_memset(dx + from * line * height, 0, sizeof(float) * (to - from) * line * height);
-    for (long each = (long)from * windows; each < (long)to * windows; each++) {
-      const int window = each % windows;
-      const long image = each / windows * line * height, at = each * channels;
-      const int row = window / outWidth * strideHeight - top, column = window % outWidth * strideWidth - left;
-      const int above = row < 0 ? 0 : row, before = column < 0 ? 0 : column;
-      const int rows = least(height, row + filterHeight) - above, columns = least(width, column + filterWidth) - before;
-      const long first = image + above * line + (long)before * channels;
-      int c = 0;
-      for (; c + LANES <= channels; c += LANES) {
-        routeGradient<Vector>(x + first + c, y + at + c, dy + at + c, dx + first + c, rows, columns, channels, line);
-      }
-      for (; c < channels; c++) routeGradient<float>(x + first + c, y + at + c, dy + at + c, dx + first + c, rows, columns, channels, line);
-    }
-  });
-}
-
-namespace {
-inline void normalizeRow(const float* x, const float* gain, const float* bias, float* y, int columns, float epsilon) {
-  Vector total{};
-  for (int i = 0; i < columns; i += LANES) total += loadSome(x + i, columns - i);
-  const float mean = sum(total) / columns;
-  total = Vector{};
-  for (int i = 0; i < columns; i += LANES) {
-    const Vector centered = onlyFirst(loadSome(x + i, columns - i) - mean, columns - i);
-    total += centered * centered;
-  }
-  const float inverse = 1 / __builtin_sqrtf(sum(total) / columns + epsilon);
-  for (int i = 0; i < columns; i += LANES) {
-    Vector value = (loadSome(x + i, columns - i) - mean) * inverse;
-    if (gain) value *= loadSome(gain + i, columns - i);
-    if (bias) value += loadSome(bias + i, columns - i);
-    storeSome(y + i, value, columns - i);
-  }
-}
-}  // namespace
-
-/** Layer norm: normalizes each row to mean 0 and variance 1, then applies `gain` and `bias` (either may be null). */
-KERNEL(normalizeRows)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon) {
-  inParts({rows, 1, READ * (long)columns, 0}, nullptr, [=](int from, int to, float*) {
-    for (int row = from; row < to; row++) normalizeRow(x + (long)row * columns, gain, bias, y + (long)row * columns, columns, epsilon);
-  });
-}
-
-/** The gradient of layer norm. `dGain` and `dBias` may be null. */
-KERNEL(normalizeRowsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int rows,
-                              int columns, float epsilon) {
-  if (dGain) __builtin_memset(dGain, 0, sizeof(float) * columns);
-  if (dBias) __builtin_memset(dBias, 0, sizeof(float) * columns);
-  for (int row = 0; row < rows; row++, x += columns, dy += columns, dx += columns) {
-    Vector total{};
-    for (int i = 0; i < columns; i += LANES) total += loadSome(x + i, columns - i);
-    const float mean = sum(total) / columns;
-    Vector squares{}, errors{}, along{};
-    for (int i = 0; i < columns; i += LANES) {
-      const int left = columns - i;
-      const Vector centered = onlyFirst(loadSome(x + i, left) - mean, left);
-      Vector error = loadSome(dy + i, left);
-      if (gain) error *= loadSome(gain + i, left);
-      squares += centered * centered;
-      errors += error;
-      along += error * centered;
-    }
-    const float inverse = 1 / __builtin_sqrtf(sum(squares) / columns + epsilon);
-    const float meanError = sum(errors) / columns;
-    const float meanAlong = sum(along) * inverse / columns;
-    for (int i = 0; i < columns; i += LANES) {
-      const int left = columns - i;
-      const Vector normal = (loadSome(x + i, left) - mean) * inverse;
-      const Vector given = loadSome(dy + i, left);
-      const Vector error = gain ? given * loadSome(gain + i, left) : given;
-      storeSome(dx + i, (error - meanError - normal * meanAlong) * inverse, left);
-      if (dGain) storeSome(dGain + i, loadSome(dGain + i, left) + given * normal, left);
-      if (dBias) storeSome(dBias + i, loadSome(dBias + i, left) + given, left);
-    }
-  }
-}
-
-namespace {
-/** Rows are summed in blocks of this size, which limits the growth of rounding errors. */
+/** Rows are summed in blocks of this size, which limits the growth of rounding errors and keeps a block in the cache. */
 constexpr int BLOCK = 256;
-
-/**
- * Computes the mean and inverse standard deviation of one vector of columns, starting at column `from`. Values are
- * shifted by the first row, which avoids cancellation if the mean is far from 0.
- */
-inline void columnMoments(const float* x, int rows, int columns, int from, float epsilon, Vector& mean, Vector& inverse) {
-  const int wide = columns - from;
-  const Vector first = loadSome(x + from, wide);
-  Vector total{}, squares{};
-  for (int block = 0; block < rows; block += BLOCK) {
-    Vector s{}, q{};
-    const int end = least(rows, block + BLOCK);
-    for (int row = block; row < end; row++) {
-      const Vector centered = loadSome(x + (long)row * columns + from, wide) - first;
-      s += centered;
-      q += centered * centered;
-    }
-    total += s;
-    squares += q;
-  }
-  const Vector shift = total / (float)rows;
-  mean = first + shift;
-  Vector variance = squares / (float)rows - shift * shift;
-  variance = larger(variance, Vector{}) + epsilon;
-  for (int i = 0; i < LANES; i++) inverse[i] = 1 / __builtin_sqrtf(variance[i]);
-}
 }  // namespace
-
-/** Sums the rows of a matrix. */
-KERNEL(sumRows)(const float* x, float* sums, int rows, int columns) {
-  constexpr int AT_ONCE = 4;
-  for (int from = 0; from < columns; from += AT_ONCE * LANES) {
-    const int vectors = least(AT_ONCE, (columns - from + LANES - 1) / LANES);
-    Vector totals[AT_ONCE] = {};
-    for (int block = 0; block < rows; block += BLOCK) {
-      Vector part[AT_ONCE] = {};
-      const int end = least(rows, block + BLOCK);
-      for (int row = block; row < end; row++) {
-        const float* at = x + (long)row * columns + from;
-        for (int v = 0; v < vectors; v++) part[v] += loadSome(at + v * LANES, columns - from - v * LANES);
-      }
-      for (int v = 0; v < AT_ONCE; v++) totals[v] += part[v];
-    }
-    for (int v = 0; v < vectors; v++) storeSome(sums + from + v * LANES, totals[v], columns - from - v * LANES);
-  }
-}
-
-/** Batch norm: normalizes each column to mean 0 and variance 1, then applies `gain` and `bias` (either may be null). */
-KERNEL(normalizeColumns)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon) {
-  vectorwise(columns, READ * (long)rows, [=](int from) {
-    const int wide = columns - from;
-    Vector mean, factor;
-    columnMoments(x, rows, columns, from, epsilon, mean, factor);
-    if (gain) factor *= loadSome(gain + from, wide);
-    Vector shift = -mean * factor;
-    if (bias) shift += loadSome(bias + from, wide);
-    for (int row = 0; row < rows; row++) {
-      const long at = (long)row * columns + from;
-      storeSome(y + at, loadSome(x + at, wide) * factor + shift, wide);
-    }
-  });
-}
-
-KERNEL(normalizeColumnsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int rows,
-                                 int columns, float epsilon) {
-  vectorwise(columns, READ * (long)rows, [=](int from) {
-    const int wide = columns - from;
-    Vector mean, inverse;
-    columnMoments(x, rows, columns, from, epsilon, mean, inverse);
-    Vector errors{}, along{};
-    for (int block = 0; block < rows; block += BLOCK) {
-      Vector s{}, q{};
-      const int end = least(rows, block + BLOCK);
-      for (int row = block; row < end; row++) {
-        const long at = (long)row * columns + from;
-        const Vector error = loadSome(dy + at, wide);
-        s += error;
-        q += error * (loadSome(x + at, wide) - mean);
-      }
-      errors += s;
-      along += q;
-    }
-    along *= inverse;
-    if (dGain) storeSome(dGain + from, along, wide);
-    if (dBias) storeSome(dBias + from, errors, wide);
-    const Vector factor = gain ? inverse * loadSome(gain + from, wide) : inverse;
-    const Vector meanError = errors / (float)rows, slope = along * inverse / (float)rows;
-    for (int row = 0; row < rows; row++) {
-      const long at = (long)row * columns + from;
-      storeSome(dx + at, (loadSome(dy + at, wide) - meanError - (loadSome(x + at, wide) - mean) * slope) * factor, wide);
-    }
-  });
-}
-
-/** Multi-head attention. `qkv` holds queries, keys and values with the shape [count, positions, 3, heads, size]. */
-KERNEL(attend)(const float* qkv, float* y, int count, int positions, int heads, int size, int causal, float* scratch) {
-  const int width = heads * size, row = 3 * width;
-  const float scale = 1 / __builtin_sqrtf(size);
-  const long square = (long)positions * positions;
-  inParts({count * heads, 1, 2 * square * size, square + PRODUCT_SCRATCH}, scratch, [=](int from, int to, float* probabilities) {
-    float* panel = probabilities + square;
-    for (int each = from; each < to; each++) {
-      const long first = (long)(each / heads) * positions, head = each % heads * size;
-      const float* q = qkv + first * row + head;
-      product(q, row, 1, q + width, 1, row, probabilities, positions, positions, positions, size, panel, {});
-      softmax(probabilities, positions, scale, causal != 0);
-      product(probabilities, positions, 1, q + 2 * width, row, 1, y + first * width + head, width, positions, size, positions, panel, {});
-    }
-  });
-}
-
-KERNEL(attendGradient)(const float* qkv, const float* dy, float* gradient, int count, int positions, int heads, int size, int causal,
-                       float* scratch) {
-  const int width = heads * size, row = 3 * width;
-  const float scale = 1 / __builtin_sqrtf(size);
-  const long square = (long)positions * positions;
-  inParts({count * heads, 1, 5 * square * size, 2 * square + PRODUCT_SCRATCH}, scratch, [=](int from, int to, float* probabilities) {
-    float* slopes = probabilities + square;
-    float* panel = slopes + square;
-    for (int each = from; each < to; each++) {
-      const long first = (long)(each / heads) * positions, head = each % heads * size;
-      const float* q = qkv + first * row + head;
-      const float* error = dy + first * width + head;
-      float* dq = gradient + first * row + head;
-      product(q, row, 1, q + width, 1, row, probabilities, positions, positions, positions, size, panel, {});
-      softmax(probabilities, positions, scale, causal != 0);
-      product(probabilities, 1, positions, error, width, 1, dq + 2 * width, row, positions, size, positions, panel, {});
-      product(error, width, 1, q + 2 * width, 1, row, slopes, positions, positions, positions, size, panel, {});
-      for (int i = 0; i < positions; i++) {
-        float* p = probabilities + (long)i * positions;
-        float* d = slopes + (long)i * positions;
-        Vector total{};
-        for (int j = 0; j < positions; j += LANES) total += loadSome(p + j, positions - j) * loadSome(d + j, positions - j);
-        const float along = sum(total);
-        for (int j = 0; j < positions; j += LANES) {
-          const int left = positions - j;
-          storeSome(d + j, loadSome(p + j, left) * (loadSome(d + j, left) - along) * scale, left);
-        }
-      }
-      product(slopes, positions, 1, q + width, row, 1, dq, row, positions, size, positions, panel, {});
-      product(slopes, 1, positions, q, row, 1, dq + width, row, positions, size, positions, panel, {});
-    }
-  });
-}
 
 namespace {
 /** Block size of a symmetric product. Blocks below the diagonal are copied instead of computed. */
@@ -801,4 +592,10 @@ KERNEL(orthogonalize)(const float* x, float* y, int rows, int columns, int round
 
 }  // namespace KERNEL_SET
 
+#include "activations.cc"
+#include "arrays.cc"
+#include "attention.cc"
+#include "depthwise.cc"
+#include "normalization.cc"
+#include "pooling.cc"
 #include "tiled-convolution.cc"

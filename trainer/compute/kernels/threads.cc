@@ -28,6 +28,8 @@ class WithoutDenormals {
 constexpr int SPINS = 20000;
 /** Minimum number of multiplications per thread. */
 constexpr long MIN_THREAD_COST = 1 << 21;
+/** Scratch memory is aligned to this many bytes, so that no vector in it spans two cache lines. */
+constexpr long CACHE_LINE = 64;
 
 inline void pause() {
 #if defined(__x86_64__)
@@ -68,7 +70,7 @@ struct Worker {
   float* scratchOf(long entries) {
     if (entries > size) {
       free(scratch);
-      scratch = (float*)malloc(sizeof(float) * entries);
+      scratch = (float*)aligned_alloc(CACHE_LINE, (sizeof(float) * entries / CACHE_LINE + 1) * CACHE_LINE);
       size = entries;
     }
     return scratch;

@@ -2,9 +2,12 @@ import {
   _FusedMatMul,
   AvgPoolGrad,
   BatchMatMul,
+  Cast,
+  Concat,
   Conv2D,
   Conv2DBackpropFilter,
   Conv2DBackpropInput,
+  DepthwiseConv2dNative,
   DepthwiseConv2dNativeBackpropFilter,
   DepthwiseConv2dNativeBackpropInput,
   FusedConv2D,
@@ -14,20 +17,36 @@ import {
   type KernelFunc,
   MaxPoolGrad,
   registerKernel,
+  Slice,
+  SplitV,
   Sum,
-  type TensorInfo,
+  Transpose,
   UnsortedSegmentSum,
   unregisterKernel,
 } from '@tensorflow/tfjs-core';
+import { DROPOUT_MASK } from '../../models/layers/dropout.ts';
 import { type FusedOperation, gradientKernelOf } from '../../models/layers/fused.ts';
+import { CACHED_ATTENTION } from '../../models/layers/scaled-attention.ts';
 import { watchKernels } from '../recorded-step.ts';
-import { registeredKernel, WASM, type WasmBackend } from './wasm-backend.ts';
+import { dropoutMask } from './wasm-activations.ts';
+import { arithmetic } from './wasm-arithmetic.ts';
+import { cachedAttention } from './wasm-attention.ts';
+import { registeredKernel, WASM } from './wasm-backend.ts';
 import { convolution, filterGradient, inputGradient } from './wasm-convolution.ts';
-import { depthwiseFilterGradient, depthwiseInputGradient } from './wasm-depthwise.ts';
+import {
+  aliasingCast,
+  aliasingIdentity,
+  aliasingTranspose,
+  concatenation,
+  cropping,
+  gatheringRows,
+  splitting,
+} from './wasm-copies.ts';
+import { depthwiseConvolution, depthwiseFilterGradient, depthwiseInputGradient } from './wasm-depthwise.ts';
 import { fusedKernels } from './wasm-fused.ts';
 import { batchedProduct, fusedProduct, orthogonalization } from './wasm-matmul.ts';
 import { averagePoolingGradient, maxPoolingGradient } from './wasm-pooling.ts';
-import { addingRows, gatheringRows, segmentSum } from './wasm-sum.ts';
+import { addingRows, segmentSum } from './wasm-sum.ts';
 
 /** Kernels that handle the common cases and fall back to the stock kernel for the rest. */
 const wrappers: readonly [string, (stock: KernelFunc) => KernelFunc][] = [
@@ -36,6 +55,12 @@ const wrappers: readonly [string, (stock: KernelFunc) => KernelFunc][] = [
   [FusedConv2D, convolution],
   [GatherV2, gatheringRows],
   [Sum, addingRows],
+  [Cast, aliasingCast],
+  [Transpose, aliasingTranspose],
+  [Concat, concatenation],
+  [SplitV, splitting],
+  [Slice, cropping],
+  ...arithmetic,
 ];
 /** Kernels that replace the stock kernel or that the backend lacks. */
 const replacements: readonly [string, KernelFunc][] = [
@@ -44,11 +69,14 @@ const replacements: readonly [string, KernelFunc][] = [
   [Conv2DBackpropInput, inputGradient],
   [MaxPoolGrad, maxPoolingGradient],
   [AvgPoolGrad, averagePoolingGradient],
+  [DepthwiseConv2dNative, depthwiseConvolution],
   [DepthwiseConv2dNativeBackpropFilter, depthwiseFilterGradient],
   [DepthwiseConv2dNativeBackpropInput, depthwiseInputGradient],
   [UnsortedSegmentSum, segmentSum],
   [Identity, aliasingIdentity],
   ['Orthogonalize', orthogonalization],
+  [DROPOUT_MASK, dropoutMask],
+  [CACHED_ATTENTION, cachedAttention],
   ...Object.entries(fusedKernels).flatMap(([name, { forward, gradient }]): [string, KernelFunc][] => [
     [name, forward],
     [gradientKernelOf(name as FusedOperation), gradient],
@@ -69,14 +97,4 @@ export function installWasmKernels(): void {
     registerKernel({ ...stock, kernelName, backendName: WASM, kernelFunc });
   }
   watchKernels();
-}
-
-/**
- * An `Identity` kernel that shares its input's memory, which is safe because tensors are immutable. The stock kernel
- * copies every activation and weight that is saved for the backward pass.
- */
-function aliasingIdentity(args: Parameters<KernelFunc>[0]): TensorInfo {
-  const { x } = args.inputs as { x: TensorInfo };
-  (args.backend as WasmBackend).incRef(x.dataId);
-  return { dataId: x.dataId, shape: x.shape, dtype: x.dtype };
 }

@@ -1,6 +1,6 @@
 import type { Tensor } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
-import { fused } from './fused.ts';
+import { type FusedActivation, fused } from './fused.ts';
 import type { Layer, LayerCall } from './layer.ts';
 
 type Core = LayerCall['core'];
@@ -12,19 +12,29 @@ type Core = LayerCall['core'];
 const activations = {
   linear: (x) => x,
   relu: (x, core) => fused(core, 'Rectify', { x }, {}) ?? core.relu(x),
-  relu6: (x, core) => core.minimum(6, core.relu(x)),
+  relu6: (x, core) => clipped(x, core, 6),
   elu: (x, core) => core.elu(x),
-  selu: (x, core) => core.selu(x),
-  sigmoid: (x, core) => core.sigmoid(x),
-  tanh: (x, core) => core.tanh(x),
-  softplus: (x, core) => core.softplus(x),
+  selu: (x, core) => inKernel('selu', x, core) ?? core.selu(x),
+  sigmoid: (x, core) => inKernel('sigmoid', x, core) ?? core.sigmoid(x),
+  tanh: (x, core) => inKernel('tanh', x, core) ?? core.tanh(x),
+  softplus: (x, core) => inKernel('softplus', x, core) ?? core.softplus(x),
   softsign: (x, core) => core.div(x, core.add(core.abs(x), 1)),
   swish: (x, core) => gated(x, core, 1, 0),
-  mish: (x, core) => core.mul(x, core.tanh(core.softplus(x))),
-  gelu: (x, core) => core.mul(core.mul(x, 0.5), core.add(core.erf(core.mul(x, Math.SQRT1_2)), 1)),
+  mish: (x, core) => inKernel('mish', x, core) ?? core.mul(x, core.tanh(core.softplus(x))),
+  gelu: (x, core) =>
+    inKernel('gelu', x, core) ?? core.mul(core.mul(x, 0.5), core.add(core.erf(core.mul(x, Math.SQRT1_2)), 1)),
   // The tanh approximation (Hendrycks and Gimpel, "Gaussian error linear units", 2016), written as x * sigmoid(2u).
   gelu_new: (x, core) => gated(x, core, 1.5957691216, 0.0713548163),
 } satisfies Record<string, (x: Tensor, core: Core) => Tensor>;
+
+/** Returns null if the backend has no kernel for the activation and its gradient. */
+function inKernel(name: FusedActivation, x: Tensor, core: Core, parameter = 0): Tensor | null {
+  return fused(core, 'Activate', { x }, { name, parameter });
+}
+
+function clipped(x: Tensor, core: Core, maxValue: number): Tensor {
+  return inKernel('clipped', x, core, maxValue) ?? core.minimum(maxValue, core.relu(x));
+}
 
 /** Computes `x * sigmoid(linear * x + cubic * x^3)`. */
 function gated(x: Tensor, core: Core, linear: number, cubic: number): Tensor {
@@ -69,7 +79,7 @@ export const relu = activationLayer(
     .transform(({ max_value }) => ({ max_value })),
   (x, { config, core }) => {
     const maxValue = config['max_value'] as number | null;
-    return maxValue === null ? core.relu(x) : core.clipByValue(core.relu(x), 0, maxValue);
+    return maxValue === null ? activate(x, 'relu', core) : clipped(x, core, maxValue);
   },
   ({ max_value }) => (max_value === null ? 'relu' : max_value === 6 ? 'relu6' : `relu up to ${max_value}`),
 );
@@ -77,7 +87,10 @@ export const relu = activationLayer(
 export const leakyRelu = activationLayer(
   'leaky_relu',
   z.object({ alpha: z.number().min(0).max(100).default(0.3) }),
-  (x, { config, core }) => core.leakyRelu(x, config['alpha'] as number),
+  (x, { config, core }) => {
+    const alpha = config['alpha'] as number;
+    return inKernel('leaky', x, core, alpha) ?? core.leakyRelu(x, alpha);
+  },
   // Round the slope, because Keras stores it as float32.
   ({ alpha }) => (alpha === 0 ? 'relu' : `leaky relu of slope ${Number(alpha.toPrecision(6))}`),
 );

@@ -2,8 +2,15 @@ import type { Tensor, Tensor2D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
 import { affine } from './dense.ts';
 import { fused } from './fused.ts';
-import { dimensionSchema, invalidSetting, type Layer, sequenceShape } from './layer.ts';
-import { scaledAttention } from './scaled-attention.ts';
+import {
+  type DecodingStep,
+  dimensionSchema,
+  invalidSetting,
+  type Layer,
+  type LayerCall,
+  sequenceShape,
+} from './layer.ts';
+import { cachedAttention, scaledAttention } from './scaled-attention.ts';
 import { biasOf, frozenIf, learningSettings, storedLearning } from './weights.ts';
 
 const schema = z.object({
@@ -59,16 +66,29 @@ export const attention: Layer = {
     };
   },
 
-  call([x], { core, config, variables }) {
-    const [, places, width] = x!.shape as [number, number, number];
-    const [qkvKernel, qkvBias, outputKernel, outputBias] = (
-      config['use_bias'] === true ? variables : [variables[0], undefined, variables[1], undefined]
-    ) as [Tensor2D, Tensor | undefined, Tensor2D, Tensor | undefined];
-    const rows = core.reshape(x!, [-1, width]) as Tensor2D;
-    const qkv = affine(core, rows, qkvKernel, qkvBias);
-    const settings = { places, heads: config['num_heads'] as number, causal: config['causal'] === true };
-    const joined = (fused(core, 'Attend', { x: qkv }, settings) ?? scaledAttention(core, qkv, settings)) as Tensor2D;
-    const output = affine(core, joined, outputKernel, outputBias);
-    return core.reshape(output, x!.shape);
+  call([x], call) {
+    const { core, config } = call;
+    const settings = { places: x!.shape[1]!, heads: config['num_heads'] as number, causal: config['causal'] === true };
+    return projected(
+      x!,
+      call,
+      (qkv) => fused(core, 'Attend', { x: qkv }, settings) ?? scaledAttention(core, qkv, settings),
+    );
   },
 };
+
+/** The forward pass of causal attention for positions that follow the cached ones. */
+export function attendToCache([x]: readonly Tensor[], call: LayerCall, step: DecodingStep): Tensor {
+  const settings = { heads: call.config['num_heads'] as number, queries: step.isLastOnly ? 1 : x!.shape[1]! };
+  return projected(x!, call, (qkv) => cachedAttention(call.core, qkv, step, settings));
+}
+
+/** Applies the layer's two projections around `attend`, which maps rows of queries, keys and values to rows of outputs. */
+function projected(x: Tensor, { core, config, variables }: LayerCall, attend: (qkv: Tensor) => Tensor): Tensor {
+  const [count, , width] = x.shape as [number, number, number];
+  const [qkvKernel, qkvBias, outputKernel, outputBias] = (
+    config['use_bias'] === true ? variables : [variables[0], undefined, variables[1], undefined]
+  ) as [Tensor2D, Tensor | undefined, Tensor2D, Tensor | undefined];
+  const qkv = affine(core, core.reshape(x, [-1, width]) as Tensor2D, qkvKernel, qkvBias);
+  return core.reshape(affine(core, attend(qkv) as Tensor2D, outputKernel, outputBias), [count, -1, width]);
+}

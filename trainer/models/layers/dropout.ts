@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { mixedBits } from '../../../src/support/random.ts';
 import type { Layer } from './layer.ts';
 
-/** A backend with its own memory registers this kernel, so that it draws the masks itself. */
+/** A backend registers this kernel to draw the masks itself. */
 export const DROPOUT_MASK = 'DropoutMask';
 
 /** Entry `i` of a mask is 0 if `mixedBits(seed, i)` is below `threshold`, and `scale` otherwise. */

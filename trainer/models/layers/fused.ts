@@ -8,13 +8,20 @@ import type { LayerCall } from './layer.ts';
 export type FusedOperation =
   | 'Attend'
   | 'Gate'
+  | 'Activate'
   | 'Rectify'
   | 'NormalizeRows'
   | 'NormalizeColumns'
+  | 'NormalizeGroups'
+  | 'GlobalAverage'
+  | 'GlobalMaximum'
   | 'AddBias'
   | 'BatchNorm'
   | 'Embed'
   | 'CrossEntropy';
+
+/** The functions of the operation `Activate`. `clipped` and `leaky` are ReLUs, with a maximum or a slope as their parameter. */
+export type FusedActivation = 'clipped' | 'leaky' | 'selu' | 'sigmoid' | 'tanh' | 'softplus' | 'mish' | 'gelu';
 
 export function hasFused(core: LayerCall['core'], operation: FusedOperation): boolean {
   return core.getKernel(operation, core.getBackend()) !== undefined;
@@ -33,7 +40,7 @@ export function fused(
   core: LayerCall['core'],
   operation: FusedOperation,
   inputs: Readonly<Record<string, Tensor | undefined>>,
-  settings: Readonly<Record<string, number | boolean>>,
+  settings: Readonly<Record<string, number | boolean | string>>,
 ): Tensor | null {
   if (!hasFused(core, operation)) return null;
   const names = Object.keys(inputs).filter((name) => inputs[name] !== undefined);

@@ -57,6 +57,24 @@ export interface LayerCall {
   measured(variable: number, value: core.Tensor): void;
 }
 
+/** The part of one sequence that a layer gets during text generation. See `decoding.ts`. */
+export interface DecodingStep {
+  /** The positions of the inputs, as consecutive integers. A kernel that is replayed must read them from here. */
+  readonly positions: core.Tensor;
+  /** The number of positions that are already cached. */
+  readonly start: number;
+  /** The most positions that a sequence can have. */
+  readonly context: number;
+  /** Whether only the output at the last position is needed. */
+  readonly isLastOnly: boolean;
+  readonly cache: KeyValueCache;
+}
+
+/** What one layer keeps of earlier positions. The decoder disposes of it. */
+export interface KeyValueCache {
+  rows: core.Tensor | null;
+}
+
 /** `measure` computes batch norm statistics: dropout is off, and each layer normalizes with the current batch. */
 export type Mode = 'train' | 'infer' | 'measure';
 

@@ -93,6 +93,9 @@ export const groupNormalization: Layer = {
     const { core, config, variables } = call;
     const count = x!.shape[0]!;
     const groups = config['groups'] as number;
+    const epsilon = config['epsilon'] as number;
+    const fusedResult = fused(core, 'NormalizeGroups', { x, ...named(variables, config) }, { groups, epsilon });
+    if (fusedResult) return fusedResult;
     const channels = x!.shape.at(-1)!;
     // Transpose so that all values of one sample's group form one row.
     const apart = core.transpose(core.reshape(x!, [count, -1, groups, channels / groups]), [0, 2, 1, 3]);

@@ -1,5 +1,6 @@
 import type { Tensor4D } from '@tensorflow/tfjs-core';
 import * as z from 'zod';
+import { fused } from './fused.ts';
 import { invalidSetting, type Layer, type LayerCall, sequenceShape } from './layer.ts';
 import { channelsOf, formatSchema, paddingSchema, type Sides, sidesSchema, windowsOf } from './windows.ts';
 
@@ -34,10 +35,16 @@ export const averagePooling: Layer = {
 };
 
 /** Averages each channel over the whole image. */
-export const globalAveragePooling = globalPooling('global_average_pooling2d', (x, core) => core.mean(x, [1, 2]));
+export const globalAveragePooling = globalPooling(
+  'global_average_pooling2d',
+  (x, core) => fused(core, 'GlobalAverage', { x }, {}) ?? core.mean(x, [1, 2]),
+);
 
 /** Takes the maximum of each channel over the whole image. */
-export const globalMaxPooling = globalPooling('global_max_pooling2d', (x, core) => core.max(x, [1, 2]));
+export const globalMaxPooling = globalPooling(
+  'global_max_pooling2d',
+  (x, core) => fused(core, 'GlobalMaximum', { x }, {}) ?? core.max(x, [1, 2]),
+);
 
 /** Averages over all positions of a sequence. */
 export const globalAveragePooling1d: Layer = {
@@ -47,7 +54,7 @@ export const globalAveragePooling1d: Layer = {
     const [, width] = sequenceShape(inputShape);
     return { config: {}, outputShape: [width], variables: [] };
   },
-  call: ([x], { core }) => core.mean(x!, 1),
+  call: ([x], { core }) => fused(core, 'GlobalAverage', { x }, {}) ?? core.mean(x!, 1),
 };
 
 function globalPooling(

@@ -1,7 +1,7 @@
 /** Scaled dot-product attention from basic operations, for backends without a kernel for it. */
 
 import type { Tensor } from '@tensorflow/tfjs-core';
-import type { LayerCall } from './layer.ts';
+import type { DecodingStep, LayerCall } from './layer.ts';
 
 type Core = LayerCall['core'];
 type Three = [Tensor, Tensor, Tensor];
@@ -11,6 +11,15 @@ export type AttentionSettings = {
   readonly heads: number;
   readonly causal: boolean;
 };
+
+export type CachedAttentionSettings = {
+  readonly heads: number;
+  /** The number of last positions whose outputs are needed. */
+  readonly queries: number;
+};
+
+/** A backend registers this kernel to write to a cache in place. */
+export const CACHED_ATTENTION = 'CachedAttention';
 
 /** Added to masked attention scores. Far below any real score, but safe from float32 overflow. */
 const MASKED_SCORE = -1e9;
@@ -53,6 +62,29 @@ export function scaledAttention(core: Core, qkv: Tensor, settings: AttentionSett
     save([queries, keys, values, mixed]);
     return { value, gradFunc };
   })(qkv);
+}
+
+/** Appends the rows of one sequence to the cache, and returns the causal attention of the last ones. It has no gradient. */
+export function cachedAttention(
+  core: Core,
+  qkv: Tensor,
+  { positions, start, context, cache }: DecodingStep,
+  settings: CachedAttentionSettings,
+): Tensor {
+  if (core.getKernel(CACHED_ATTENTION, core.getBackend())) {
+    cache.rows ??= core.keep(core.zeros([context, qkv.shape[1]!]));
+    return core.engine().runKernel(CACHED_ATTENTION, { x: qkv, cache: cache.rows, positions }, settings) as Tensor;
+  }
+  const rows = start === 0 ? core.clone(qkv) : core.concat([core.slice(cache.rows!, 0, start), qkv]);
+  cache.rows?.dispose();
+  cache.rows = core.keep(rows);
+  const { heads, queries: count } = settings;
+  const places = rows.shape[0]!;
+  const [all, keys, values] = splitHeads(core, rows, 3, { places, heads, causal: true }) as Three;
+  const queries = core.mul(core.slice(all, [0, places - count]), 1 / Math.sqrt(all.shape[2]!));
+  const mask = core.slice(causalMask(core, context), [places - count, 0], [count, places]);
+  const probabilities = core.softmax(core.add(core.matMul(queries, keys, false, true), mask));
+  return joinHeads(core, [core.matMul(probabilities, values)], { places: count, heads, causal: true });
 }
 
 /** Turns rows that hold `count` vectors into as many tensors of the shape [samples * heads, places, depth]. */
