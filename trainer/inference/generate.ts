@@ -1,5 +1,7 @@
 import { configError, MurmurError } from '../../src/support/errors.ts';
+import { countProgress } from '../../src/support/progress.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
+import type { Decoder } from '../compute/decoder.ts';
 import type { Tokenizer } from '../data/text/tokenizer.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
@@ -31,20 +33,27 @@ export async function* generateText(
   { prompt, length, seed, temperature }: GenerationSettings,
   openCompute: OpenCompute,
 ): AsyncGenerator<string> {
-  const { topology } = container.model;
   const tokenizer = tokenizerOfModel(container);
   const tokens = readPrompt(prompt, tokenizer);
   yield prompt;
-  const parameters = parametersOf(container);
-  const compute = await openCompute(topology);
+  using decoder = await openDecoder(container, openCompute);
   const random = seededRandom(seed).fork('text');
-  const model = { compute, parameters, ...modelSpecOf(topology) };
-  const next = async () => sampleToken(await nextLogits(model, tokens), temperature, random);
-  try {
-    yield* decodeStream(tokenizer, tokens, length, next);
-  } finally {
-    compute.dispose();
-  }
+  using progress = countProgress('generating text', 'token', length);
+  const next = async () => {
+    const logits = await decoder.nextLogits(tokens);
+    progress.advance();
+    return sampleToken(logits, temperature, random);
+  };
+  yield* decodeStream(tokenizer, tokens, length, next);
+}
+
+async function openDecoder(container: Container, openCompute: OpenCompute): Promise<Decoder> {
+  const { topology } = container.model;
+  const compute = await openCompute(topology);
+  compute.dispose();
+  // TensorFlow.js must not load before `openCompute` has set its environment.
+  const { Decoder } = await import('../compute/decoder.ts');
+  return Decoder.open(compute.backend, modelSpecOf(topology), parametersOf(container));
 }
 
 function tokenizerOfModel({ model, usage }: Container): Tokenizer {
@@ -101,16 +110,26 @@ function readPrompt(prompt: string, tokenizer: Tokenizer): number[] {
 
 /** Samples a token from the softmax of the logits at the given temperature. */
 export function sampleToken(outputs: Float32Array, temperature: number, random: Pick<Random, 'uniform'>): number {
-  const highest = outputs.reduce((highest, output) => Math.max(highest, output));
+  // These are plain loops, because callbacks over a large vocabulary would take as long as the model.
+  let highest = -Infinity;
+  for (let token = 0; token < outputs.length; token++) highest = Math.max(highest, outputs[token]!);
   if (temperature === 0) return outputs.indexOf(highest);
-  const weights = Float64Array.from(outputs, (output) => Math.exp((output - highest) / temperature));
-  let left = random.uniform() * weights.reduce((sum, weight) => sum + weight);
-  const token = weights.findIndex((weight) => (left -= weight) < 0);
+  const weights = new Float64Array(outputs.length);
+  let total = 0;
+  for (let token = 0; token < outputs.length; token++) {
+    weights[token] = Math.exp((outputs[token]! - highest) / temperature);
+    total += weights[token]!;
+  }
+  let left = random.uniform() * total;
+  for (let token = 0; token < outputs.length; token++) {
+    left -= weights[token]!;
+    if (left < 0) return token;
+  }
   // Rounding can leave a small remainder, in which case no token was chosen.
-  return token === -1 ? outputs.indexOf(highest) : token;
+  return outputs.indexOf(highest);
 }
 
-/** Returns the logits of the token that follows `tokens`. */
+/** Returns the logits of the token that follows `tokens`, in one pass over the padded window. */
 export async function nextLogits(model: LoadedModel, tokens: readonly number[]): Promise<Float32Array> {
   const [context, vocabulary] = model.outputShape as [number, number];
   const seen = tokens.slice(-context);
