@@ -1,4 +1,4 @@
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { configError, isFailure, MurmurError } from '../../src/support/errors.ts';
 import { countProgress } from '../../src/support/progress.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import type { Decoder } from '../compute/decoder.ts';
@@ -6,7 +6,7 @@ import type { Tokenizer } from '../data/text/tokenizer.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { elementCount } from '../models/layers/layer.ts';
-import { modelSpecOf } from '../models/model-spec.ts';
+import { graphOf, modelSpecOf, specifyGraph, type Topology } from '../models/model-spec.ts';
 import type { LoadedModel, OpenCompute } from './predict-samples.ts';
 
 export interface GenerationSettings {
@@ -22,6 +22,8 @@ export interface GenerationSettings {
 /** A UTF-8 character has up to four bytes, and each byte may be its own token. */
 const MAX_CHARACTER_TOKENS = 4;
 const BROKEN = '\u{FFFD}';
+/** The shortest window in which attention mixes positions. */
+const TRIAL_WINDOW = 2;
 
 /**
  * Yields the prompt, then the generated text piece by piece. The same seed gives the same text.
@@ -49,11 +51,23 @@ export async function* generateText(
 
 async function openDecoder(container: Container, openCompute: OpenCompute): Promise<Decoder> {
   const { topology } = container.model;
-  const compute = await openCompute(topology);
+  const compute = await openCompute(withShortWindow(topology));
   compute.dispose();
   // TensorFlow.js must not load before `openCompute` has set its environment.
   const { Decoder } = await import('../compute/decoder.ts');
   return Decoder.open(compute.backend, modelSpecOf(topology), parametersOf(container));
+}
+
+/** A backend is selected by a training step, which over a long window would take longer than hundreds of tokens. */
+function withShortWindow(topology: Topology): Topology {
+  const [input, ...layers] = graphOf(modelSpecOf(topology).topology);
+  try {
+    return specifyGraph([{ ...input!, config: { batch_input_shape: [null, TRIAL_WINDOW] } }, ...layers]).topology;
+  } catch (error) {
+    // A layer such as Reshape fixes the window's length.
+    if (isFailure(error, 'CONFIG_INVALID')) return topology;
+    throw error;
+  }
 }
 
 function tokenizerOfModel({ model, usage }: Container): Tokenizer {

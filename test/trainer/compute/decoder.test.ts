@@ -4,7 +4,6 @@ import { seededRandom } from '../../../src/support/random.ts';
 import { onBackend } from '../../../trainer/compute/backends.ts';
 import { Decoder } from '../../../trainer/compute/decoder.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
-import { nextLogits } from '../../../trainer/inference/generate.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
 import { type ModelSpec, modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { type LayerCalls, type NetworkNode, network } from '../../../trainer/models/network.ts';
@@ -85,7 +84,9 @@ describeOn(testedBackends, 'a decoder', (backend) => {
       const parameters = randomParameters(spec);
       using decoder = await Decoder.open(backend, spec, parameters);
       for (const tokens of requests) {
-        const expected = await nextLogits({ ...spec, compute, parameters }, tokens);
+        const window = tokens.slice(-CONTEXT);
+ const inputs = Float32Array.from({ length: CONTEXT }, (_, position) => window[position] ?? 0);
+ const expected = (await compute.outputs(parameters, { count: 1, inputs })).subarray((window.length - 1) * VOCABULARY);
         const logits = await decoder.nextLogits(tokens);
         expect(logits).toHaveLength(VOCABULARY);
         expect(Math.max(...logits.map((logit, i) => Math.abs(logit - expected[i]!)))).toBeLessThan(2e-5);

@@ -51,6 +51,14 @@ test('continues the prompt token by token, also beyond the context length', asyn
   expect((await write(container(text), { prompt: '', length: 3 })).join('')).toBe('abc');
 });
 
+test('a model whose window cannot be shortened generates too', async () => {
+  const plain = container(text);
+  const { layers } = plain.model.topology.config;
+  const reshape = { class_name: 'Reshape', config: { target_shape: [CONTEXT, CHARACTERS.length] } };
+  const { topology } = modelSpecOf({ class_name: 'Sequential', config: { layers: [...layers, reshape] } });
+  expect((await write({ ...plain, model: { ...plain.model, topology } }, {})).join('')).toBe('abc\nabc');
+});
+
 test('the seed determines the text', async () => {
   const [one, again, other] = await Promise.all(
     [1, 1, 2].map(async (seed) => (await write(container(text), { seed, length: 40, temperature: 1 })).join('')),
