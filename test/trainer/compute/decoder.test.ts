@@ -85,8 +85,10 @@ describeOn(testedBackends, 'a decoder', (backend) => {
       using decoder = await Decoder.open(backend, spec, parameters);
       for (const tokens of requests) {
         const window = tokens.slice(-CONTEXT);
- const inputs = Float32Array.from({ length: CONTEXT }, (_, position) => window[position] ?? 0);
- const expected = (await compute.outputs(parameters, { count: 1, inputs })).subarray((window.length - 1) * VOCABULARY);
+        const inputs = Float32Array.from({ length: CONTEXT }, (_, position) => window[position] ?? 0);
+        const expected = (await compute.outputs(parameters, { count: 1, inputs })).subarray(
+          (window.length - 1) * VOCABULARY,
+        );
         const logits = await decoder.nextLogits(tokens);
         expect(logits).toHaveLength(VOCABULARY);
         expect(Math.max(...logits.map((logit, i) => Math.abs(logit - expected[i]!)))).toBeLessThan(2e-5);

@@ -44,7 +44,9 @@ enum Operation { ADD, SUBTRACT, MULTIPLY, DIVIDE };
 template <int VECTORS>
 inline void addBlock(const float* x, float* sums, int rows, int columns, int wide) {
   Vector part[VECTORS] = {};
-  for (int row = 0; row < rows; row++, x += columns) for (int v = 0; v < VECTORS; v++) part[v] += loadSome(x + v * LANES, wide);
+  for (int row = 0; row < rows; row++, x += columns) {
+    for (int v = 0; v < VECTORS; v++) part[v] += loadSome(x + v * LANES, wide);
+  }
   for (int v = 0; v < VECTORS; v++) storeSome(sums + v * LANES, loadSome(sums + v * LANES, wide) + part[v], wide);
 }
 
@@ -89,7 +91,8 @@ KERNEL(copyRows)(const float* x, int xPlane, int xRow, float* y, int yPlane, int
 
 /** Copies the rows of `table` that `indices` lists. The caller has checked the indices. */
 KERNEL(gatherRows)(const float* table, const int* indices, float* y, int count, int columns) {
-  for (long i = 0; i < count; i++) copy(table + (long)indices[i] * columns, y + i * columns, columns);
+  if (columns == 1) for (long i = 0; i < count; i++) y[i] = table[indices[i]];
+  else for (long i = 0; i < count; i++) copy(table + (long)indices[i] * columns, y + i * columns, columns);
 }
 
 /** Sums the rows of x that have the same index into that row of `sums`. Rows whose index is out of range are dropped. */

@@ -6,6 +6,8 @@ namespace {
 
 /** Number of pixels whose sums are kept in registers. */
 constexpr int PIXELS = 4;
+/** While a plane is read, the channels of the next cache line are prefetched. */
+constexpr int AHEAD = 16;
 
 struct Depthwise {
   int count, height, width, channels, filterHeight, filterWidth, outHeight, outWidth, outChannels, strideHeight, strideWidth, top, left,
@@ -47,7 +49,12 @@ struct Depthwise {
 
   /** Copies the inputs of `wide` output channels into a plane whose padding is already zero. */
   void readInputs(const float* image, int first, int wide, Vector* plane) const {
-    if (channels == outChannels) return eachInput([=](long entry, long pixel) { plane[pixel] = loadSome(image + entry + first, wide); });
+    if (channels == outChannels) {
+      return eachInput([=](long entry, long pixel) {
+        plane[pixel] = loadSome(image + entry + first, wide);
+        __builtin_prefetch(image + entry + first + AHEAD);
+      });
+    }
     int sources[LANES];
     sourcesOf(first, wide, sources);
     eachInput([&](long entry, long pixel) {
@@ -71,7 +78,10 @@ struct Depthwise {
 
   void readOutputs(const float* image, int first, int wide, Vector* plane) const {
     const long pixels = (long)outHeight * outWidth, step = outChannels;
-    for (long pixel = 0; pixel < pixels; pixel++) plane[pixel] = loadSome(image + pixel * step + first, wide);
+    for (long pixel = 0; pixel < pixels; pixel++) {
+      plane[pixel] = loadSome(image + pixel * step + first, wide);
+      __builtin_prefetch(image + pixel * step + first + AHEAD);
+    }
   }
 };
 

@@ -58,7 +58,7 @@ typedef int Integers __attribute__((vector_size(4 * LANES), aligned(4)));
 /** Width of a tile and of a packed panel, in vectors. */
 constexpr int WIDE = 2;
 /** A tile's rows are packed only if there are more panels than this. Otherwise packing costs more than it saves. */
-constexpr int PACK_FROM = LANES > 4 ? 3 : 1;
+constexpr int PACK_FROM = LANES > 4 ? 4 : 1;
 /** Number of panel rows processed at a time, chosen so that the panel fits in the L2 cache. */
 constexpr int DEPTH = 256;
 /** Number of columns of a product that are packed at a time. */
@@ -155,6 +155,7 @@ struct Epilogue {
 template <int ROWS, int VECTORS>
 inline __attribute__((always_inline)) void tile(const Rows& a, const float* panel, float* c, long cRow, int columns, const Epilogue& epilogue) {
   Vector sums[ROWS][VECTORS] = {};
+  for (int r = 0; r < ROWS; r++) __builtin_prefetch(c + r * cRow + LANES * VECTORS - 1, 1);
   const long thrice = 3 * a.row;
   for (int segment = 0; segment < a.segments; segment++) {
     // Use one pointer per four rows, because one per row would not fit in the registers.
@@ -525,7 +526,7 @@ inline __attribute__((always_inline)) void eachVector(int from, int to, const Wo
 /** Like `eachVector`, but on several threads. */
 template <typename Work>
 inline void vectorwise(int count, const Work& work) {
-  inParts({count, LANES, READ, 0}, nullptr, [&](int from, int to, float*) { eachVector(from, to, work); });
+  inParts({count, LANES, READ, 0}, nullptr, [=](int from, int to, float*) { eachVector(from, to, work); });
 }
 
 /** Rows are summed in blocks of this size, which limits the growth of rounding errors and keeps a block in the cache. */

@@ -65,15 +65,15 @@ KERNEL(normalizeRowsGradient)(const float* x, const float* gain, const float* dy
 
 namespace {
 
-/** The columns [from, to) of a row-major matrix, with a few numbers for each column in scratch memory. */
+/** The columns [from, to) of a row-major matrix, with its `moments` (all means, then all variances) and scratch memory. */
 struct Columns {
   /** Number of floats of scratch memory per column. */
-  static constexpr int SCRATCH = 6;
+  static constexpr int SCRATCH = 4;
   int rows, columns, from, to;
   float *mean, *variance, *errors, *along, *factor, *shift;
 
-  Columns(int rows, int columns, int from, int to, float* scratch)
-      : rows(rows), columns(columns), from(from), to(to), mean(scratch), variance(mean + columns), errors(variance + columns),
+  Columns(int rows, int columns, int from, int to, float* moments, float* scratch)
+      : rows(rows), columns(columns), from(from), to(to), mean(moments), variance(mean + columns), errors(scratch),
         along(errors + columns), factor(along + columns), shift(factor + columns) {}
 
   /** Sums `a` and `a (x - center)` over each column, where `a` is the entry of `weights`, or else `x - center`. */
@@ -88,6 +88,8 @@ struct Columns {
         Vector s{}, q{};
         for (long at = block * step + c; at < end; at += step) {
           const Vector centered = loadSome(x + at, wide) - middle, a = weights ? loadSome(weights + at, wide) : centered;
+          __builtin_prefetch(x + at + BLOCK * step);
+          if (weights) __builtin_prefetch(weights + at + BLOCK * step);
           s += a;
           q += a * centered;
         }
@@ -141,27 +143,28 @@ struct Columns {
   }
 };
 
-/** Calls `work(columns)` for parts of a matrix, which share `scratch`. */
+/** Calls `work(columns)` for parts of a matrix, which share `moments` and `scratch`. */
 template <typename Work>
-inline void inColumns(int rows, int columns, float* scratch, const Work& work) {
-  inParts({columns, LANES, READ * (long)rows, 0}, nullptr, [&](int from, int to, float*) { work(Columns(rows, columns, from, to, scratch)); });
+inline void inColumns(int rows, int columns, float* moments, float* scratch, const Work& work) {
+  inParts({columns, LANES, READ * (long)rows, 0}, nullptr, [&](int from, int to, float*) { work(Columns(rows, columns, from, to, moments, scratch)); });
 }
 
 }  // namespace
 
+// Batch norm and group norm write the moments of each matrix to `moments`, from where their gradients read them.
+
 /** Batch norm: normalizes each column to mean 0 and variance 1, then applies `gain` and `bias` (either may be null). */
-KERNEL(normalizeColumns)(const float* x, const float* gain, const float* bias, float* y, int rows, int columns, float epsilon,
-                         float* scratch) {
-  inColumns(rows, columns, scratch, [=](const Columns part) {
+KERNEL(normalizeColumns)(const float* x, const float* gain, const float* bias, float* y, float* moments, int rows, int columns,
+                         float epsilon, float* scratch) {
+  inColumns(rows, columns, moments, scratch, [=](const Columns part) {
     part.measure(x);
     part.normalize(x, gain, bias, y, epsilon);
   });
 }
 
-KERNEL(normalizeColumnsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int rows,
-                                 int columns, float epsilon, float* scratch) {
-  inColumns(rows, columns, scratch, [=](const Columns part) {
-    part.measure(x);
+KERNEL(normalizeColumnsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias,
+                                 float* moments, int rows, int columns, float epsilon, float* scratch) {
+  inColumns(rows, columns, moments, scratch, [=](const Columns part) {
     part.sumProducts(x, part.mean, dy, part.errors, part.along);
     for (int c = part.from; c < part.to; c++) {
       const float inverse = part.inverseDeviation(c, epsilon), along = part.along[c] * inverse;
@@ -180,12 +183,12 @@ KERNEL(normalizeColumnsGradient)(const float* x, const float* gain, const float*
 }
 
 /** Group norm: normalizes each group of columns in each of `count` matrices, then applies `gain` and `bias` (either may be null). */
-KERNEL(normalizeGroups)(const float* x, const float* gain, const float* bias, float* y, int count, int rows, int columns, int groups,
-                        float epsilon, float* scratch) {
+KERNEL(normalizeGroups)(const float* x, const float* gain, const float* bias, float* y, float* moments, int count, int rows, int columns,
+                        int groups, float epsilon, float* scratch) {
   const long entries = (long)rows * columns;
   inParts({count, 1, READ * entries, (long)Columns::SCRATCH * columns}, scratch, [=](int from, int to, float* own) {
-    const Columns sample(rows, columns, 0, columns, own);
-    for (long at = from * entries; at < to * entries; at += entries) {
+    for (long n = from, at = n * entries; n < to; n++, at += entries) {
+      const Columns sample(rows, columns, 0, columns, moments + 2 * n * columns, own);
       sample.measure(x + at);
       sample.poolMoments(columns / groups);
       sample.normalize(x + at, gain, bias, y + at, epsilon);
@@ -193,16 +196,14 @@ KERNEL(normalizeGroups)(const float* x, const float* gain, const float* bias, fl
   });
 }
 
-KERNEL(normalizeGroupsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias, int count,
-                                int rows, int columns, int groups, float epsilon, float* scratch) {
+KERNEL(normalizeGroupsGradient)(const float* x, const float* gain, const float* dy, float* dx, float* dGain, float* dBias,
+                                float* moments, int count, int rows, int columns, int groups, float epsilon, float* scratch) {
   const long entries = (long)rows * columns;
   const int size = columns / groups;
-  const Columns sample(rows, columns, 0, columns, scratch);
   if (dGain) __builtin_memset(dGain, 0, sizeof(float) * columns);
   if (dBias) __builtin_memset(dBias, 0, sizeof(float) * columns);
-  for (int n = 0; n < count; n++, x += entries, dy += entries, dx += entries) {
-    sample.measure(x);
-    sample.poolMoments(size);
+  for (int n = 0; n < count; n++, x += entries, dy += entries, dx += entries, moments += 2 * columns) {
+    const Columns sample(rows, columns, 0, columns, moments, scratch);
     sample.sumProducts(x, sample.mean, dy, sample.errors, sample.along);
     for (int first = 0; first < columns; first += size) {
       const float inverse = sample.inverseDeviation(first, epsilon), share = 1 / ((float)rows * size);

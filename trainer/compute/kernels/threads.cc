@@ -145,9 +145,14 @@ Pool* startPool(int count) {
   return pool;
 }
 
-/** The multithreaded version of `inParts`, which is documented in kernels.cc. */
-template <typename Work>
-void inParts(const Parts& parts, float* scratch, const Work& work) {
+/** A loop's body without its type, so that each is compiled only once. */
+struct Job {
+  const void* body;
+  void (*call)(const void* body, int from, int to, float* scratch);
+  void operator()(int from, int to, float* scratch) const { call(body, from, to, scratch); }
+};
+
+__attribute__((noinline)) void runInParts(const Parts& parts, float* scratch, const Job& work) {
   Pool* const pool = own;
   const long steps = (parts.count + parts.step - 1) / parts.step;
   const long worth = (long)parts.count * parts.cost / MIN_THREAD_COST;
@@ -159,7 +164,7 @@ void inParts(const Parts& parts, float* scratch, const Work& work) {
   }
   struct Shared {
     const Parts& parts;
-    const Work& work;
+    const Job& work;
     long steps;
     int among;
     void part(int number, float* scratch) const {
@@ -177,6 +182,13 @@ void inParts(const Parts& parts, float* scratch, const Work& work) {
   shared.part(0, scratch);
   pool->awaitWorkers();
   own = pool;
+}
+
+/** The multithreaded version of `inParts`, which is documented in kernels.cc. */
+template <typename Work>
+void inParts(const Parts& parts, float* scratch, const Work& work) {
+  // The copy lets the compiler keep what the body captures in registers.
+  runInParts(parts, scratch, {&work, [](const void* body, int from, int to, float* own) { Work(*(const Work*)body)(from, to, own); }});
 }
 
 }  // namespace

@@ -109,8 +109,25 @@ export function effectiveWeights({ core, config, variables }: LayerCall, shape: 
   const hashed = config['hashed_to'] === undefined ? kernel! : expandHashed(core, kernel!, hashTableFor(config, shape));
   if (config['weight_norm'] !== true) return core.reshape(hashed, [...shape]);
   const columns = core.reshape(hashed, [-1, shape.at(-1)!]);
-  const length = core.sqrt(core.add(core.sum(core.square(columns), 0), NORM_EPSILON));
-  return core.reshape(core.mul(columns, core.div(variables.at(-1)!, length)), [...shape]);
+  return core.reshape(withLengths(core, columns, variables.at(-1)!), [...shape]);
+}
+
+/** Scales each column to its length. The gradient is in closed form, which takes fewer passes over the matrix. */
+function withLengths(core: LayerCall['core'], matrix: Tensor, lengths: Tensor): Tensor {
+  const { add, div, mul, sqrt, sub, sum } = core;
+  return core.customGrad((...given) => {
+    const [x, wanted, save] = given as unknown as [Tensor, Tensor, (kept: Tensor[]) => void];
+    const norms = sqrt(add(sum(mul(x, x), 0), NORM_EPSILON));
+    const factors = div(wanted, norms);
+    const value = mul(x, factors);
+    save([x, norms, factors]);
+    const gradFunc = (dy: Tensor, saved: Tensor[]) => {
+      const [x, norms, factors] = saved as [Tensor, Tensor, Tensor];
+      const dLengths = div(sum(mul(dy, x), 0), norms);
+      return [sub(mul(dy, factors), mul(x, div(mul(dLengths, factors), norms))), dLengths];
+    };
+    return { value, gradFunc };
+  })(matrix, lengths);
 }
 
 function expandHashed(core: LayerCall['core'], values: Tensor, { indices, factors }: HashTable): Tensor {
