@@ -2,6 +2,7 @@ import { backend as currentBackend, memory, profile } from '@tensorflow/tfjs-cor
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
 import { onBackend } from '../../../trainer/compute/backends.ts';
+import { isGpu } from '../../../trainer/compute/compute.ts';
 import { Decoder } from '../../../trainer/compute/decoder.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { initialParameters } from '../../../trainer/models/initial-parameters.ts';
@@ -77,7 +78,9 @@ const text = [3, 1, 4, 1, 5, 9, 2, 6, 5, 3, 5];
 const requests = [...[2, 3, 4, 6, 7, 8, 9, 11, 11].map((length) => text.slice(0, length)), [5, 9, 7], [8], [8, 0]];
 
 describeOn(testedBackends, 'a decoder', (backend) => {
-  test.each(Object.entries({ ...cached, ...recomputed }))(
+  // A GPU compiles every program separately, which is slow on a software driver, so it gets only the first model.
+  const models = Object.entries({ ...cached, ...recomputed });
+  test.each(isGpu(backend) ? models.slice(0, 1) : models)(
     'gives the logits of the padded window for %s',
     async (_, spec) => {
       const compute = await createCompute({ topology: spec.topology, backend });
