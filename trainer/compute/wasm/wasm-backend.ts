@@ -17,6 +17,7 @@ export interface WasmBackend {
   /** Increments the reference count of a tensor's data. */
   incRef(dataId: object): void;
   disposeData(dataId: object): boolean;
+  getMemoryOffset(dataId: object): number;
   /** Returns a view of a float32 tensor's data in the heap. */
   typedArrayFromHeap(tensor: TensorInfo): Float32Array;
 }
@@ -40,7 +41,7 @@ export function asMatrices(shape: readonly number[]): [count: number, rows: numb
 
 /** Returns a tensor's address in the heap, or 0 (null) if there is no tensor. */
 export function addressOf(tensor: TensorInfo | null | undefined, backend: WasmBackend): number {
-  return tensor ? backend.typedArrayFromHeap(tensor).byteOffset : 0;
+  return tensor ? backend.getMemoryOffset(tensor.dataId) : 0;
 }
 
 /** Scratch memory is aligned to this many bytes, so that no vector in it spans two cache lines. */
