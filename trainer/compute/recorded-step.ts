@@ -39,15 +39,23 @@ export function watchKernels(): void {
   }
 }
 
-/** A recorded kernel call. Tensors are identified by number. */
+/** A tensor in a recording. Its data is identified by number, and other tensors may view it in other shapes. */
+interface View extends Pick<TensorInfo, 'shape' | 'dtype'> {
+  readonly number: number;
+}
+
+/** The data IDs during a replay, by number. */
+type Data = object[];
+
+/** A recorded kernel call. */
 interface Call {
   readonly kernelFunc: KernelFunc;
-  readonly inputs: readonly (readonly [name: string, tensor: number])[];
+  readonly inputs: readonly (View & { readonly name: string })[];
   /** Whether the kernel takes its inputs as an array instead of by name. */
   readonly isList: boolean;
   readonly attrs: Arguments['attrs'];
   readonly outputs: readonly number[];
-  /** Tensors that can be freed after this call. */
+  /** Data that can be freed after this call. */
   readonly ends: number[];
 }
 
@@ -58,17 +66,17 @@ interface Call {
 export class Recording {
   readonly #backend: RecordedBackend;
   readonly #calls: Call[] = [];
-  /** Tensor numbers by data ID and shape. */
-  readonly #numbers = new WeakMap<object, Map<string, number>>();
-  /** Tensors that are the same in every step, by number. */
-  readonly #constants = new Map<number, TensorInfo>();
+  /** Numbers by data ID. */
+  readonly #numbers = new WeakMap<object, number>();
+  /** The data that is the same in every step, by number. */
+  readonly #constants = new Map<number, object>();
   #count = 0;
   #given: readonly number[] = [];
   /** In a training step: the outputs, their gradient, and the number of calls in the forward pass. */
-  #outputs: number | null = null;
+  #outputs: View | null = null;
   #errors: number | null = null;
-  #forward = -1;
-  #results: readonly number[] = [];
+  #forward = 0;
+  #results: readonly View[] = [];
 
   constructor(backend: WasmBackend) {
     this.#backend = backend;
@@ -87,7 +95,7 @@ export class Recording {
 
   /** Marks the end of the forward pass. The gradient of these outputs is computed outside the recording. */
   reachedOutputs(outputs: TensorInfo): void {
-    this.#outputs = this.#numberOf(outputs);
+    this.#outputs = this.#viewOf(outputs);
     this.#forward = this.#calls.length;
   }
 
@@ -98,7 +106,7 @@ export class Recording {
 
   /** Registers the result tensors and finishes the recording. */
   results(tensors: readonly TensorInfo[]): void {
-    this.#results = tensors.map((tensor) => this.#numberOf(tensor));
+    this.#results = tensors.map((tensor) => this.#viewOf(tensor));
     this.#dropUnused();
   }
 
@@ -114,79 +122,87 @@ export class Recording {
     take: (result: TensorInfo, index: number) => void,
     errorsOf?: (outputs: TensorInfo) => TensorInfo,
   ): void {
-    const tensors: TensorInfo[] = [];
-    for (const [number, tensor] of this.#constants) tensors[number] = tensor;
-    for (const [index, number] of this.#given.entries()) tensors[number] = given[index]!;
-    for (const [position, call] of this.#calls.entries()) {
-      if (position === this.#forward) tensors[this.#errors!] = errorsOf!(tensors[this.#outputs!]!);
-      this.#call(call, tensors);
-    }
-    for (const [index, number] of this.#results.entries()) take(tensors[number]!, index);
-    for (const number of new Set([...this.#given, ...this.#results, this.#outputs, this.#errors])) {
-      if (number !== null && !this.#constants.has(number)) this.#backend.disposeData(tensors[number]!.dataId);
-    }
+    const data: Data = [];
+    for (const [number, dataId] of this.#constants) data[number] = dataId;
+    for (const [index, number] of this.#given.entries()) data[number] = given[index]!.dataId;
+    this.#run(0, this.#forward, data);
+    if (this.#outputs !== null) data[this.#errors!] = errorsOf!(tensorOf(this.#outputs, data)).dataId;
+    this.#run(this.#forward, this.#calls.length, data);
+    for (const [index, result] of this.#results.entries()) take(tensorOf(result, data), index);
+    for (const number of this.#lasting()) if (!this.#constants.has(number)) this.#backend.disposeData(data[number]!);
   }
 
   /** Frees the constant tensors. */
   dispose(): void {
-    for (const { dataId } of this.#constants.values()) this.#backend.disposeData(dataId);
+    for (const dataId of this.#constants.values()) this.#backend.disposeData(dataId);
   }
 
   called(kernelFunc: KernelFunc, { inputs, attrs }: Arguments, outputs: TensorInfo | TensorInfo[]): void {
     const given = Object.entries(inputs).filter((entry): entry is [string, TensorInfo] => Boolean(entry[1]));
-    // A call on constants is not replayed. Its outputs become constants when they are first used.
+    const made = [outputs].flat();
+    // A call that only views its input, such as a reshape, is not replayed.
+    if (made.every(({ dataId }) => given.some(([, input]) => input.dataId === dataId))) return;
+    // Nor is a call on constants. Its outputs become constants when they are first used.
     if (given.length > 0 && given.every(([, tensor]) => this.#isConstant(tensor))) return;
     this.#calls.push({
       kernelFunc,
-      inputs: given.map(([name, tensor]) => [name, this.#numberOf(tensor)] as const),
+      inputs: given.map(([name, tensor]) => ({ name, ...this.#viewOf(tensor) })),
       isList: Array.isArray(inputs),
       attrs,
-      outputs: [outputs].flat().map((tensor) => this.#register(tensor)),
+      outputs: made.map((tensor) => this.#register(tensor)),
       ends: [],
     });
   }
 
-  #call({ kernelFunc, inputs, isList, attrs, outputs, ends }: Call, tensors: TensorInfo[]): void {
-    const given: Record<string, TensorInfo> = isList ? ([] as unknown as Record<string, TensorInfo>) : {};
-    for (const [name, number] of inputs) given[name] = tensors[number]!;
-    const made = kernelFunc({ inputs: given, attrs, backend: this.#backend } as unknown as Arguments);
-    if (Array.isArray(made)) for (let i = 0; i < made.length; i++) tensors[outputs[i]!] = made[i]!;
-    else tensors[outputs[0]!] = made;
-    for (const number of ends) this.#backend.disposeData(tensors[number]!.dataId);
+  #run(from: number, to: number, data: Data): void {
+    for (let position = from; position < to; position++) {
+      const { kernelFunc, inputs, isList, attrs, outputs, ends } = this.#calls[position]!;
+      const given: Record<string, TensorInfo> = isList ? ([] as unknown as Record<string, TensorInfo>) : {};
+      for (const input of inputs) given[input.name] = tensorOf(input, data);
+      const made = kernelFunc({ inputs: given, attrs, backend: this.#backend } as unknown as Arguments);
+      if (Array.isArray(made)) for (let i = 0; i < made.length; i++) data[outputs[i]!] = made[i]!.dataId;
+      else data[outputs[0]!] = made.dataId;
+      for (const number of ends) this.#backend.disposeData(data[number]!);
+    }
   }
 
-  /**
-   * Assigns a number to a new tensor. If it aliases an earlier tensor of the same shape, lookups still return the
-   * earlier tensor's number.
-   */
-  #register({ dataId, shape }: TensorInfo): number {
-    const shapes = this.#numbers.get(dataId) ?? new Map<string, number>();
-    this.#numbers.set(dataId, shapes);
-    if (!shapes.has(shape.join())) shapes.set(shape.join(), this.#count);
+  /** Assigns a number to a reference to data. If the data is already known, lookups still return its first number. */
+  #register({ dataId }: TensorInfo): number {
+    if (!this.#numbers.has(dataId)) this.#numbers.set(dataId, this.#count);
     return this.#count++;
   }
 
-  #isConstant({ dataId, shape }: TensorInfo): boolean {
-    const known = this.#numbers.get(dataId)?.get(shape.join());
+  #isConstant({ dataId }: TensorInfo): boolean {
+    const known = this.#numbers.get(dataId);
     return known === undefined || this.#constants.has(known);
   }
 
-  /** Returns a tensor's number. A tensor that is neither an input nor a kernel's output is treated as a constant. */
-  #numberOf(tensor: TensorInfo): number {
-    const known = this.#numbers.get(tensor.dataId)?.get(tensor.shape.join());
-    if (known !== undefined) return known;
-    const number = this.#register(tensor);
+  /** A tensor that is neither an input nor a recorded call's output is treated as a constant. */
+  #viewOf(tensor: TensorInfo): View {
     const { dataId, shape, dtype } = tensor;
-    this.#constants.set(number, { dataId, shape: [...shape], dtype });
-    this.#backend.incRef(dataId);
-    return number;
+    if (!this.#numbers.has(dataId)) {
+      this.#constants.set(this.#register(tensor), dataId);
+      this.#backend.incRef(dataId);
+    }
+    return { number: this.#numbers.get(dataId)!, shape: [...shape], dtype };
   }
 
-  /** Removes calls whose outputs are unused, and records the last use of each tensor. */
+  /** Returns the numbers of the data that the caller of a replay reads. */
+  #wanted(): Set<number> {
+    return new Set([...this.#results, ...(this.#outputs ? [this.#outputs] : [])].map(({ number }) => number));
+  }
+
+  /** Returns the numbers of the data that lives until a replay ends. */
+  #lasting(): Set<number> {
+    const numbers = this.#wanted();
+    for (const number of this.#given) numbers.add(number);
+    return this.#errors === null ? numbers : numbers.add(this.#errors);
+  }
+
+  /** Removes calls whose outputs are unused, and records the last use of all data. */
   #dropUnused(): void {
-    const kept = new Set([...this.#given, ...this.#results, this.#outputs, this.#errors, ...this.#constants.keys()]);
-    const wanted = new Set([...this.#results, this.#outputs]);
-    const ended = new Set(kept);
+    const wanted = this.#wanted();
+    const ended = new Set([...this.#lasting(), ...this.#constants.keys()]);
     for (let position = this.#calls.length - 1; position >= 0; position--) {
       const call = this.#calls[position]!;
       if (!call.outputs.some((number) => wanted.has(number))) {
@@ -194,7 +210,7 @@ export class Recording {
         if (position < this.#forward) this.#forward--;
         continue;
       }
-      for (const number of [...call.outputs, ...call.inputs.map(([, number]) => number)]) {
+      for (const number of [...call.outputs, ...call.inputs.map(({ number }) => number)]) {
         wanted.add(number);
         if (ended.has(number)) continue;
         ended.add(number);
@@ -202,4 +218,8 @@ export class Recording {
       }
     }
   }
+}
+
+function tensorOf({ number, shape, dtype }: View, data: Data): TensorInfo {
+  return { dataId: data[number]!, shape, dtype };
 }
