@@ -1,5 +1,5 @@
-// A Node-API addon with the portable kernels for Linux on x64. It needs no C library, and exports nothing on a processor
-// without vectors of LANES floats.
+// A Node-API addon with the portable kernels for Linux on x64. It links to no C library, and exports nothing on a
+// processor without vectors of LANES floats.
 #include <cpuid.h>
 #include <immintrin.h>
 #include <node_api.h>
@@ -12,11 +12,11 @@ enum { FEATURES = bit_AVX512F | bit_AVX512BW | bit_AVX512DQ | bit_AVX512VL | bit
 enum { FEATURES = bit_AVX2 | bit_BMI | bit_BMI2, VECTOR_STATES = 6 };
 #endif
 
+#include "memory.c"
 #pragma clang attribute push(__attribute__((target(TARGET))), apply_to = function)
 #include "kernels.c"
 #include "scatter.c"
 #pragma clang attribute pop
-#include "memory.c"
 
 #define MAX_OPERANDS 14
 
@@ -41,6 +41,7 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(matmul, A(0), A(1), A(2), A(3), I(4), I(5), I(6), I(7), I(8), I(9), I(10)) \
   PROCEDURE(layerMatmul, A(0), A(1), A(2), A(3), A(4), I(5), I(6), I(7), I(8), I(9), I(10), I(11), I(12), I(13)) \
   PROCEDURE(int16Matmul, A(0), A(1), A(2), A(3), A(4), A(5), I(6), I(7), I(8), I(9)) \
+  PROCEDURE(sparseProduct, A(0), A(1), A(2), A(3), A(4), A(5), A(6), A(7), A(8), I(9), I(10), I(11), I(12)) \
   PROCEDURE(addRows, A(0), A(1), A(2), I(3), I(4)) \
   PROCEDURE(rowEnergies, A(0), A(1), I(2), I(3)) \
   PROCEDURE(subtractRows, A(0), A(1), A(2), A(3), A(4), A(5), I(6), I(7)) \
@@ -84,6 +85,9 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(shiftEntries, A(0), A(1), A(2), A(3), I(4), I(5)) \
   PROCEDURE(addRowMagnitudes, A(0), A(1), A(2), A(3), I(4), I(5), I(6), I(7)) \
   PROCEDURE(addDenseRowMagnitudes, A(0), A(1), A(2), I(3), I(4), I(5)) \
+  PROCEDURE(greatestBits, A(0), A(1), I(2)) \
+  FUNCTION(standardizeFloats, A(0), A(1), A(2), A(3), I(4), F(5)) \
+  FUNCTION(standardizeDoubles, A(0), A(1), A(2), A(3), I(4), F(5)) \
   FUNCTION(mapFile, I(0), I(1), I(2)) \
   FUNCTION(gather, A(0), A(1), I(2), F(3), I(4)) \
   FUNCTION(quantize, A(0), A(1), A(2), I(3), I(4), F(5)) \

@@ -7,7 +7,8 @@ export LC_ALL=C
 cc="${ZIG:-python3 -m ziglang} cc -O3 -ffp-contract=off -fno-math-errno -fno-strict-aliasing -ffreestanding -nostdlib -s"
 $cc -target wasm32-freestanding -msimd128 -mnontrapping-fptoint \
   -Wl,--no-entry,--import-memory,-z,stack-size=4096 -o kernels.wasm kernels.c
-addon="$cc -target x86_64-linux-none -shared -fPIC -fvisibility=hidden -fno-stack-protector addon.c"
+# An addon is never unloaded, because the threads of tasks.c outlive the Node thread that started them.
+addon="$cc -target x86_64-linux-none -shared -fPIC -fvisibility=hidden -fno-stack-protector -Wl,-z,nodelete addon.c"
 $addon -I ../../node_modules/node-api-headers/include -DLANES=8 -o simd-avx2.node
 $addon -I ../../node_modules/node-api-headers/include -DLANES=16 -o simd-avx512.node
 cat > module.ts <<END

@@ -5,5 +5,8 @@
 #include "elementwise.c"
 #include "matrices.c"
 #include "int16-matmul.c"
+#include "tasks.c"
+#include "sparse.c"
+#include "standardize.c"
 #include "unpruned.c"
 #include "vectors.c"
