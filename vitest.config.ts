@@ -42,6 +42,7 @@ const isolated = [
   'test/simulation/planted-bugs/*.test.ts',
   'test/src/kernels/{elementwise,float-vectors}.test.ts',
   'test/trainer/compute/{backend*,device-*,kernel-set,tensorflow/*,wasm/wasm-kernels,webgpu/*}.test.ts',
+  'test/trainer/inference/saved-model.test.ts',
   'test/trainer/learner/*device*.test.ts',
 ];
 

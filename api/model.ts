@@ -16,7 +16,8 @@ export type Row = object;
 
 /**
  * The input of `Model.predict`: the path of a file or folder, one sample, or a list of samples. A sample is a row
- * object, the bytes of an image file, or an array of numbers. In a list, an image may also be a path.
+ * object, the bytes of an image file, or an array of numbers. In a list, an image may also be a path. For an image
+ * model, an array other than a `Uint8Array` holds pixels of the model's shape, channels last, from 0 to 1 or to 255.
  */
 export type PredictInput = string | Row | Uint8Array | readonly (Row | Uint8Array | string | ArrayLike<number>)[];
 
@@ -76,7 +77,7 @@ export interface GenerateOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A trained model with its preprocessing. It holds no resources between calls, so it needs no closing. */
+/** A trained model with its preprocessing. It keeps its weights ready until it is garbage-collected, and needs no closing. */
 export interface Model {
   /** The name of the architecture, such as `mlp-100`. */
   readonly name: string;
@@ -114,7 +115,7 @@ export async function loadModel(file: string | null | undefined, options: LoadMo
   checkOptions('loadModel', options);
   const model = await openModel(file, options);
   return {
-    name: model.container.model.name,
+    name: model.saved.model.name,
     task: model.usage.task,
     outputs: model.usage.preparation.outputs ?? [],
 

@@ -1,18 +1,17 @@
-import type { BackendName } from '../src/config/backends.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import type { EvaluateInit } from '../trainer/inference/evaluate-path.ts';
 import type { GenerationSettings } from '../trainer/inference/generate.ts';
 import type { MemorySamples } from '../trainer/inference/memory-samples.ts';
+import type { BackendOptions } from '../trainer/inference/open-predictor.ts';
 import type { OpenCompute } from '../trainer/inference/predict-samples.ts';
 import type { PredictedRow } from '../trainer/inference/prediction.ts';
+import { SavedModel } from '../trainer/inference/saved-model.ts';
 import { usageOf } from '../trainer/inference/usage-of.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import { probeBackend, setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 
-interface BackendOptions {
-  readonly backend?: BackendName | undefined;
-  readonly onWarning?: ((message: string) => void) | undefined;
-}
+/** Kept, because even a repeated `import` takes as long as a small model's prediction. */
+let prediction: typeof import('../trainer/inference/predict.ts') | undefined;
 
 /** Returns a function that loads models on this machine's backends. It selects a backend once and then reuses it. */
 export function openCompute({ backend, onWarning = () => {} }: BackendOptions): OpenCompute {
@@ -41,22 +40,22 @@ export async function openModel(file: string | null | undefined, options: Backen
     const hint = "a peer that did not finish has no file, so check the peer's ending in the summary";
     throw new MurmurError({ code: 'FILE_INVALID', file: String(file), field: 'file', problem, hint });
   }
-  const container = await openContainer(file);
+  const saved = new SavedModel(await openContainer(file), options);
   const open = openCompute(options);
   return {
-    container,
-    usage: usageOf(container),
+    saved,
+    usage: usageOf(saved),
     async predictEach(source: string | MemorySamples, take: (row: PredictedRow) => void) {
-      const { predict } = await import('../trainer/inference/predict.ts');
-      return predict(container, source, open, take);
+      prediction ??= await import('../trainer/inference/predict.ts');
+      return prediction.predict(saved, source, take);
     },
     async *generate(settings: GenerationSettings) {
       const { generateText } = await import('../trainer/inference/generate.ts');
-      yield* generateText(container, settings, open);
+      yield* generateText(saved.container(), settings, open);
     },
-    async evaluate(init: Omit<EvaluateInit, 'openCompute'>) {
+    async evaluate(init: EvaluateInit) {
       const { evaluatePath } = await import('../trainer/inference/evaluate-path.ts');
-      return evaluatePath(container, { ...init, openCompute: open });
+      return evaluatePath(saved, init);
     },
   };
 }

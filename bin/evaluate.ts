@@ -15,7 +15,7 @@ export const evaluateCommand = takesTestSet(new Command('evaluate'))
     const model = await openModel(file, { onWarning: printNotice });
     const evaluation = await model.evaluate({ path: data, seed, onRemarks: printRemarks });
     const { task: _, ...score } = evaluation;
-    const lines = json ? [JSON.stringify(score)] : linesOf(evaluation, model.container.usage).map(printable);
+    const lines = json ? [JSON.stringify(score)] : linesOf(evaluation, model.saved.usage).map(printable);
     process.stdout.write(`${lines.join('\n')}\n`);
   });
 

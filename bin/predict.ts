@@ -2,8 +2,9 @@ import { Command, Option } from 'commander';
 import { openModel } from '../api/open-model.ts';
 import { formatPercent, formatQuantity, formatScore } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
-import type { Container } from '../trainer/formats/mur/container.ts';
 import type { PredictedRow, Prediction, PredictionScore } from '../trainer/inference/prediction.ts';
+import type { SavedModel } from '../trainer/inference/saved-model.ts';
+import { BufferedOutput } from './buffered-output.ts';
 import { metricsText, printNotice, printRemarks } from './output.ts';
 
 export const predictCommand = new Command('predict')
@@ -18,9 +19,17 @@ export const predictCommand = new Command('predict')
   )
   .action(async (file: string, path: string, flags: { json?: boolean; csv?: boolean }) => {
     const model = await openModel(file, { onWarning: printNotice });
-    const { container } = model;
-    const printer = flags.csv ? await csvPrinter(container) : flags.json ? jsonPrinter() : textPrinter(container);
-    printer.end(await model.predictEach(path, printer.row));
+    const { saved } = model;
+    using output = new BufferedOutput(process.stdout);
+    const printer = flags.csv
+      ? await csvPrinter(saved, output)
+      : flags.json
+        ? jsonPrinter(output)
+        : textPrinter(saved, output);
+    const score = await model.predictEach(path, printer.row);
+    // Remarks on standard error follow the rows.
+    output.flush();
+    printer.end(score);
   });
 
 /** Prints predictions as they come, because there may be millions. */
@@ -29,40 +38,40 @@ interface Printer {
   end(score: PredictionScore): void;
 }
 
-function textPrinter({ usage }: Container): Printer {
+function textPrinter({ usage }: SavedModel, output: BufferedOutput): Printer {
   return {
     row({ prediction }) {
-      if (prediction !== null) process.stdout.write(`${printable(lineOf(prediction))}\n`);
+      if (prediction !== null) output.write(`${printable(lineOf(prediction))}\n`);
     },
     end(score) {
       printRemarks(score);
-      if (score.scored > 0) process.stdout.write(`\n${scoreLine(score, usage?.task)}\n`);
+      if (score.scored > 0) output.write(`\n${scoreLine(score, usage?.task)}\n`);
     },
   };
 }
 
-function jsonPrinter(): Printer {
+function jsonPrinter(output: BufferedOutput): Printer {
   const opening = '{"predictions":[';
   let count = 0;
   return {
     row({ prediction }) {
-      if (prediction !== null) process.stdout.write(`${count++ === 0 ? opening : ','}${JSON.stringify(prediction)}`);
+      if (prediction !== null) output.write(`${count++ === 0 ? opening : ','}${JSON.stringify(prediction)}`);
     },
     end(score) {
       printRemarks({ notes: [], warnings: score.warnings });
-      process.stdout.write(`${count === 0 ? opening : ''}],${JSON.stringify(score).slice(1)}\n`);
+      output.write(`${count === 0 ? opening : ''}],${JSON.stringify(score).slice(1)}\n`);
     },
   };
 }
 
 /** Standard output gets only the table. The score goes to standard error. */
-async function csvPrinter(container: Container): Promise<Printer> {
+async function csvPrinter(saved: SavedModel, output: BufferedOutput): Promise<Printer> {
   const { csvLayout, csvRecord } = await import('../trainer/inference/csv.ts');
-  const layout = csvLayout(container);
+  const layout = csvLayout(saved);
   const print = (cells: readonly string[]) => {
     const record = csvRecord(cells);
     // A file keeps line feeds and tabs inside quoted cells, so that IDs still match the input.
-    process.stdout.write(`${process.stdout.isTTY ? printable(record) : record}\n`);
+    output.write(`${process.stdout.isTTY ? printable(record) : record}\n`);
   };
   let count = 0;
   return {
@@ -72,7 +81,7 @@ async function csvPrinter(container: Container): Promise<Printer> {
     },
     end(score) {
       printRemarks(score);
-      if (score.scored > 0) process.stderr.write(`murmur: ${scoreLine(score, container.usage?.task)}\n`);
+      if (score.scored > 0) process.stderr.write(`murmur: ${scoreLine(score, saved.usage?.task)}\n`);
     },
   };
 }

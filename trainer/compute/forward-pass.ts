@@ -12,6 +12,8 @@ export interface ForwardOptions {
   readonly measured?: (tensor: number, value: core.Tensor) => void;
   /** A hook that receives each node's index and input tensors. */
   readonly onInputs?: (index: number, given: readonly core.Tensor[]) => void;
+  /** The operations that layers compute with. Defaults to those of TensorFlow.js. */
+  readonly operations?: LayerCall['core'];
 }
 
 /**
@@ -23,13 +25,14 @@ export function forwardPass(
   { nodes }: ModelSpec,
   inputs: core.Tensor,
   variables: readonly core.Tensor[],
-  { mode, seed, measured, onInputs }: ForwardOptions,
+  { mode, seed, measured, onInputs, operations = core }: ForwardOptions,
 ): core.Tensor {
   const outputs: core.Tensor[] = [];
-  const lastUse = new Map(nodes.flatMap((node, index) => node.inputs.map((at) => [at, index] as const)));
+  const lastUse = new Int32Array(nodes.length);
+  for (const [index, node] of nodes.entries()) for (const at of node.inputs) if (at !== -1) lastUse[at] = index;
   for (const [index, node] of nodes.entries()) {
     const call: LayerCall = {
-      core,
+      core: operations,
       config: node.config,
       variables: node.variables.map((at) => variables[at]!),
       mode,
@@ -47,7 +50,7 @@ export function forwardPass(
     }
     // No backward pass follows, so free intermediate tensors early. Clone, because a layer may return its input.
     outputs.push(core.tidy(() => core.clone(node.layer.call(given, call))));
-    for (const at of new Set(node.inputs)) if (at !== -1 && lastUse.get(at) === index) outputs[at]!.dispose();
+    for (const at of node.inputs) if (at !== -1 && lastUse[at] === index) outputs[at]!.dispose();
   }
   return outputs.at(-1)!;
 }

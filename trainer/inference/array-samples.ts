@@ -1,15 +1,16 @@
 import { basename, dirname, join } from 'node:path';
+import { Standardizer } from '../../src/kernels/standardize.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import { openArrays, type StoredArray } from '../data/arrays/array-file.ts';
 import { arrayRole } from '../data/arrays/array-names.ts';
 import { targetsAsIn } from '../data/arrays/array-targets.ts';
-import type { NpyArray } from '../data/arrays/npy-array.ts';
-import { type NumbersPreparation, writeNumbers } from '../data/arrays/numbers-preparation.ts';
+import type { NpyArray, Numbers } from '../data/arrays/npy-array.ts';
+import type { NumbersPreparation } from '../data/arrays/numbers-preparation.ts';
 import { unreadable } from '../data/read-file.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { arrayWarnings } from './array-warnings.ts';
-import type { InputSamples } from './samples.ts';
+import { type InputSamples, type RawSamples, splitSamples } from './samples.ts';
 
 /** The splits of an `.npz` file in order of preference: held-out data come first. */
 const PARTS = ['test', 'validation', null, 'train'] as const;
@@ -38,22 +39,23 @@ export async function arraySamples(
     const problem = `each sample ${given}, but the model expects ${input.shape.join(' x ')}`;
     throw unreadable(path, 'samples', problem, 'pass an array whose first dimension is the batch dimension');
   }
-  return { ...samplesOfNumbers(path, values as ArrayLike<number>, input), right: arrayTargets(targets, usage), notes };
+  const raw = splitSamples(values as Numbers, elementCount(input.shape));
+  return { ...samplesOfNumbers(path, raw, input), right: arrayTargets(targets, usage), notes };
 }
 
-/** Returns samples without targets from their concatenated values. Warnings name them by `source`. */
-export function samplesOfNumbers(source: string, values: ArrayLike<number>, input: NumbersPreparation): InputSamples {
-  const size = elementCount(input.shape);
+/** Returns samples without targets. Warnings name them by `source`. */
+export function samplesOfNumbers(source: string, raw: RawSamples, input: NumbersPreparation): InputSamples {
+  const standardizer = new Standardizer(elementCount(input.shape), input.mean, input.deviation);
   return {
-    count: values.length / size,
+    count: raw.count,
     name: (index) => `${index + 1}`,
     read(index, into, offset) {
-      writeNumbers(values, index * size, input, into, offset);
+      standardizer.write(raw.valuesOf(index), into, offset);
       return true;
     },
     right: () => null,
     notes: [],
-    warnings: arrayWarnings(source, values, input),
+    warnings: arrayWarnings(source, raw, input, standardizer),
   };
 }
 

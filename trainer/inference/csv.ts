@@ -10,6 +10,8 @@ import { usageOf } from './usage-of.ts';
 const FORMULA = /^(?!-(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$)([\t\r]|\s*[=+\-@＝＋－＠])/i;
 /** Spreadsheets in some locales split cells at these characters too. */
 const OTHER_SEPARATORS = /[;\t]/;
+/** Matches words and numbers, which need neither quotes nor an apostrophe. */
+const PLAIN = /^(\w[\w./+-]*|-\d+(\.\d+)?(e[+-]\d+)?)$/;
 /** The number of significant digits to print, which matches the precision of float32. */
 const DIGITS = 7;
 
@@ -20,7 +22,7 @@ export interface CsvLayout {
   cells(row: PredictedRow): string[];
 }
 
-export function csvLayout(container: Container): CsvLayout {
+export function csvLayout(container: Pick<Container, 'model' | 'usage'>): CsvLayout {
   const { task, preparation } = usageOf(container);
   const width = elementCount(modelSpecOf(container.model.topology).outputShape);
   const outputCount = task === 'classification' ? Math.max(2, width) : width;
@@ -36,6 +38,7 @@ export function csvLayout(container: Container): CsvLayout {
  * text.
  */
 export function csvRecord(cells: readonly string[]): string {
+  if (cells.every((cell) => PLAIN.test(cell))) return cells.join(',');
   return Papa.unparse([cells], { escapeFormulae: FORMULA, quotes: (cell) => OTHER_SEPARATORS.test(cell) });
 }
 

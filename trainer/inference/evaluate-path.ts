@@ -8,12 +8,11 @@ import { isTrainingData, loadTestSet } from '../data/load.ts';
 import { unreadable } from '../data/read-file.ts';
 import { openRecords } from '../data/records/open-records.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
-import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import type { TaskName } from '../tasks/task.ts';
-import { scoreContainer } from './evaluate.ts';
 import { predict } from './predict.ts';
-import type { OpenCompute } from './predict-samples.ts';
+import type { SavedModel } from './saved-model.ts';
+import { scoreTestSet } from './score-test-set.ts';
 import { referenceOf, usageOf } from './usage-of.ts';
 
 /** A model's metrics on a test set, as `murmur evaluate --json` prints them. */
@@ -33,7 +32,6 @@ export interface EvaluateInit {
   readonly path: string;
   /** The seed from which the digits data set is generated. */
   readonly seed: number;
-  readonly openCompute: OpenCompute;
   /** Called with notes and warnings about the data, even if the evaluation then fails. */
   readonly onRemarks: (remarks: { notes: readonly string[]; warnings: readonly string[] }) => void;
 }
@@ -44,14 +42,14 @@ export type TaskEvaluation = Evaluation & { readonly task: TaskName };
  * Evaluates a model on the data at a path. Tables, numeric arrays and single tables of images are scored row by row.
  * Other data sets are scored on their test split, or else in full. Of the model's own training data, only the held-out part is scored.
  */
-export async function evaluatePath(container: Container, init: EvaluateInit): Promise<TaskEvaluation> {
+export async function evaluatePath(saved: SavedModel, init: EvaluateInit): Promise<TaskEvaluation> {
   refuseEmptyPath('--data', init.path);
-  const usage = usageOf(container);
+  const usage = usageOf(saved);
   const { kind } = usage.preparation.input;
-  const isTabular = container.usage !== undefined && (kind === 'table' || kind === 'numbers');
+  const isTabular = saved.usage !== undefined && (kind === 'table' || kind === 'numbers');
   const isByRow = isTabular || (kind === 'images' && (await hasImageColumn(init.path)));
-  const isTrainedOn = await isTrainingData(init.path, nodeDisk, referenceOf(container));
-  return isByRow ? evaluateRows(container, usage, init, isTrainedOn) : evaluateTestSet(container, init, isTrainedOn);
+  const isTrainedOn = await isTrainingData(init.path, nodeDisk, referenceOf(saved));
+  return isByRow ? evaluateRows(saved, usage, init, isTrainedOn) : evaluateTestSet(saved, init, isTrainedOn);
 }
 
 /** Whether the path is a Parquet or JSON Lines file of images. */
@@ -61,20 +59,16 @@ async function hasImageColumn(path: string): Promise<boolean> {
   return records !== null && findImageColumn(records) !== undefined;
 }
 
-async function evaluateTestSet(
-  container: Container,
-  init: EvaluateInit,
-  isTrainedOn: boolean,
-): Promise<TaskEvaluation> {
-  const dataset = await loadTestSet(init.path, init.seed, nodeDisk, '--data', referenceOf(container), isTrainedOn);
-  const score = await scoreContainer(container, { dataset, openCompute: init.openCompute });
+async function evaluateTestSet(saved: SavedModel, init: EvaluateInit, isTrainedOn: boolean): Promise<TaskEvaluation> {
+  const dataset = await loadTestSet(init.path, init.seed, nodeDisk, '--data', referenceOf(saved), isTrainedOn);
+  const score = await scoreTestSet(saved, dataset);
   const warnings = [
     ...(isTrainedOn
       ? ['the model was trained on this data, so only the samples that its run held out are scored']
       : []),
     ...lossMessages(dataset),
     ...(dataset.warnings ?? []),
-    ...decodingWarnings(container.usage, dataset),
+    ...decodingWarnings(saved.usage, dataset),
   ];
   init.onRemarks({ notes: [], warnings });
   return { ...score, data: dataset.name, task: dataset.task, ...(warnings.length > 0 && { warnings }) };
@@ -92,13 +86,13 @@ function decodingWarnings(usage: Usage | undefined, { preparation }: Dataset): s
 
 /** Scores every row that has a target, scaled and encoded with the statistics that the model file stores. */
 async function evaluateRows(
-  container: Container,
+  saved: SavedModel,
   { task, preparation: { input } }: Usage,
-  { path, openCompute, onRemarks }: EvaluateInit,
+  { path, onRemarks }: EvaluateInit,
   isTrainedOn: boolean,
 ): Promise<TaskEvaluation> {
   let rows = 0;
-  const predicted = await predict(container, path, openCompute, () => rows++);
+  const predicted = await predict(saved, path, () => rows++);
   const { scored, notes, warnings: ofValues, loss, backend, ...scores } = predicted;
   const leak = 'the model was trained on most of these rows, so the score is too high; pass other data';
   const unscored = `${rows - scored} of ${rows} samples are not scored, because they have no valid target or cannot be read`;

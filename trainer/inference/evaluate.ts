@@ -1,18 +1,16 @@
-import type { BackendName } from '../../src/config/backends.ts';
-import { type MetricName, merit, type Scores } from '../../src/config/metrics.ts';
+import { type MetricName, merit } from '../../src/config/metrics.ts';
 import type { TensorSlot } from '../../src/config/variable-layout.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
 import type { Compute } from '../compute/compute.ts';
-import { requireMatchingShapes } from '../data/check-sample-shape.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
 import { type EvaluationSamples, evaluationSamples } from '../data/sampling/evaluation-samples.ts';
-import { taskForData } from '../data/task-for-data.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { modelSpecOf, type Topology } from '../models/model-spec.ts';
 import type { Task } from '../tasks/task.ts';
 import type { OpenCompute } from './predict-samples.ts';
+import { taskOfTestSet } from './score-test-set.ts';
 
 export interface EvaluationComponents {
   readonly dataset: Dataset;
@@ -21,20 +19,6 @@ export interface EvaluationComponents {
 
 /** The maximum number of activations recorded for one layer, summed over all samples. */
 const MAX_ACTIVATIONS = 2 ** 25;
-
-/** A model's metrics on a whole test set. */
-export interface ContainerScore extends Scores {
-  readonly samples: number;
-  readonly backend: BackendName;
-}
-
-/** Evaluates a model file on the test set. Throws CONFIG_INVALID if the data do not fit the model. */
-export function scoreContainer(container: Container, components: EvaluationComponents): Promise<ContainerScore> {
-  return withTestSet(container.model.topology, components, async (compute, { whole }) => {
-    const scores = await compute.evaluate(parametersOf(container), whole);
-    return { ...scores, samples: whole.count, backend: compute.backend };
-  });
-}
 
 export interface Shrunk {
   readonly container: Container;
@@ -89,11 +73,7 @@ async function withTestSet<T>(
   { dataset, openCompute }: EvaluationComponents,
   use: (compute: Compute, samples: EvaluationSamples, task: Task) => Promise<T>,
 ): Promise<T> {
-  requireMatchingShapes(topology, dataset, {
-    field: '--data',
-    hint: 'use data of the kind that the model was trained on',
-  });
-  const task = taskForData({}, dataset);
+  const task = taskOfTestSet(topology, dataset);
   const compute = await openCompute(topology, task);
   try {
     return await use(compute, evaluationSamples(dataset, dataset.test.count >> 1, seededRandom(0)), task);

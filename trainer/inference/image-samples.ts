@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { nonnegativeMaximum } from '../../src/kernels/standardize.ts';
 import { configError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import { isSystemName } from '../data/discovery/system-files.ts';
@@ -53,8 +54,9 @@ export async function imageSamples(
   const classOf = textFinder(preparation.outputs ?? []);
   const decode = await imageDecoder();
   const open = openerOf(disk, decode, input);
-  const looked = files.slice(0, INSPECTED_IMAGES).map((file) => open(file, new SkippedFiles())?.pixels ?? []);
-  const write = pixelWriter(input, whiteLevel(looked));
+  const looked = files.slice(0, INSPECTED_IMAGES).map((file) => open(file, new SkippedFiles())?.pixels);
+  const brightest = Math.max(0, ...looked.map((pixels) => (pixels === undefined ? 0 : nonnegativeMaximum(pixels))));
+  const write = pixelWriter(input, whiteLevel(brightest));
   const [height, width, channels] = input.shape;
   return {
     count: files.length,

@@ -1,12 +1,13 @@
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
-import type { NumbersPreparation } from '../data/arrays/numbers-preparation.ts';
+import type { Numbers } from '../data/arrays/npy-array.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { samplesOfNumbers } from './array-samples.ts';
 import { type ImageLocation, imageSamples } from './image-samples.ts';
-import type { InputSamples } from './samples.ts';
+import { samplesOfPixels } from './pixel-samples.ts';
+import type { InputSamples, RawSamples } from './samples.ts';
 import { rowSamples } from './table-samples.ts';
 
 /** Samples that a program passes in memory instead of in a file. They have not been validated yet. */
@@ -26,7 +27,18 @@ export async function memorySamples(usage: Usage, samples: MemorySamples, disk: 
   }
   if (samples.length === 0) return { count: 0, name: String, read: () => false, right: () => null, notes: [] };
   if (input.kind === 'table') return rowSamples(usage, input, SOURCE, tableOf(samples));
-  if (input.kind === 'numbers') return numberSamples(input, samples);
+  if (input.kind === 'numbers') return samplesOfNumbers(SOURCE, numbersOf(samples, input.shape), input);
+  // A Uint8Array holds an image file.
+  if (isList(samples[0]) && !(samples[0] instanceof Uint8Array)) {
+    const { shape } = input;
+    return samplesOfPixels(input, {
+      file: SOURCE,
+      images: numbersOf(samples, shape),
+      shape,
+      right: () => null,
+      notes: [],
+    });
+  }
   const images = Array.from(samples, imageOf);
   return imageSamples(usage, input, { images, ids: { name: 'file', values: images.map(({ path }) => path) } }, disk);
 }
@@ -64,21 +76,39 @@ function imageOf(sample: unknown, index: number): ImageLocation {
   if (sample instanceof Uint8Array) {
     return { content: sample, folder: SOURCE, name: `sample ${name}`, path: name, className: null };
   }
-  throw unfit(`sample ${name}`, 'this model expects an image', "pass an image file's path or its bytes");
+  throw unfit(
+    `sample ${name}`,
+    'this model expects an image',
+    'pass image files as paths or bytes, or all images as arrays of pixels',
+  );
 }
 
-function numberSamples(input: NumbersPreparation, samples: MemorySamples): InputSamples {
-  const size = elementCount(input.shape);
-  const values = new Float64Array(samples.length * size);
-  for (const [index, sample] of samples.entries()) {
-    const entries = isList(sample) ? Array.from(sample).flat(input.shape.length) : [];
-    if (entries.length !== size || entries.some((entry) => typeof entry !== 'number')) {
-      const hint = `pass a list of samples, each an array of ${size} numbers`;
-      throw unfit(`sample ${index + 1}`, `this model expects numbers of shape ${input.shape.join(' x ')}`, hint);
-    }
-    values.set(entries as number[], index * size);
-  }
-  return samplesOfNumbers(SOURCE, values, input);
+/** Checks samples of one shape, each a flat or nested array. */
+function numbersOf(samples: MemorySamples, shape: readonly number[]): RawSamples {
+  const size = elementCount(shape);
+  const checked = Array.from(samples, (sample, index) => {
+    const entries = entriesOf(sample, shape.length);
+    if (entries?.length === size) return entries;
+    const hint = `pass a list of samples, each an array of ${size} numbers`;
+    throw unfit(`sample ${index + 1}`, `this model expects numbers of shape ${shape.join(' x ')}`, hint);
+  });
+  return { count: checked.length, valuesOf: (index) => checked[index]! };
+}
+
+/** Returns the numbers in an array that is nested up to `depth` times, or null if it holds anything else. */
+function entriesOf(sample: unknown, depth: number): Numbers | null {
+  if (sample instanceof Float32Array || sample instanceof Float64Array) return sample;
+  if (!isList(sample)) return null;
+  if (!Array.isArray(sample))
+    return typeof sample[0] === 'number' ? new Float64Array(sample as ArrayLike<number>) : null;
+  if (areNumbers(sample)) return new Float64Array(sample);
+  const entries = sample.flat(depth);
+  return areNumbers(entries) ? new Float64Array(entries) : null;
+}
+
+function areNumbers(entries: readonly unknown[]): entries is number[] {
+  for (let at = 0; at < entries.length; at++) if (typeof entries[at] !== 'number') return false;
+  return true;
 }
 
 function isList(value: unknown): value is ArrayLike<unknown> {

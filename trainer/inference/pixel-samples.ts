@@ -1,5 +1,6 @@
+import { nonnegativeMaximum } from '../../src/kernels/standardize.ts';
 import type { Disk } from '../../src/system/disk.ts';
-import type { NpyArray } from '../data/arrays/npy-array.ts';
+import type { Numbers } from '../data/arrays/npy-array.ts';
 import { MAX_IDX_BYTES, parseIdx } from '../data/builtin/idx.ts';
 import { unreadable } from '../data/read-file.ts';
 import { POINT } from '../data/tables/cells.ts';
@@ -8,18 +9,19 @@ import { labelColumnOfImages } from '../data/tables/pixel-table.ts';
 import { readColumns } from '../data/tables/read-columns.ts';
 import { targetReader } from '../data/tables/table-target.ts';
 import type { Usage } from '../formats/mur/usage.ts';
+import { elementCount } from '../models/layers/layer.ts';
 import { arrayTargets, openSampleArray } from './array-samples.ts';
 import { type ImageInput, pixelWriter, whiteLevel } from './pixel-writer.ts';
 import { withRowIds } from './row-ids.ts';
-import type { InputSamples } from './samples.ts';
+import { type InputSamples, type RawSamples, splitSamples } from './samples.ts';
 
 const LABEL_NAMES = /^(label|target|class|y|digit)$/i;
 const BRIGHTEST = 255;
 
-/** Decoded images, stored contiguously. */
+/** Decoded images. */
 interface Pixels {
   readonly file: string;
-  readonly values: ArrayLike<number>;
+  readonly images: RawSamples;
   /** The shape of one image. */
   readonly shape: readonly number[];
   readonly right: InputSamples['right'];
@@ -31,9 +33,9 @@ export async function pixelsInArray(usage: Usage, input: ImageInput, path: strin
   const { samples, targets, notes } = await openSampleArray(path, disk, input.shape);
   const { shape, values } = samples;
   const right = arrayTargets(targets, usage);
-  return samplesOf(input, {
+  return samplesOfPixels(input, {
     file: path,
-    values: values as NpyArray['values'] & ArrayLike<number>,
+    images: splitSamples(values as Numbers, elementCount(input.shape)),
     shape: shape.slice(1),
     right,
     notes,
@@ -43,7 +45,8 @@ export async function pixelsInArray(usage: Usage, input: ImageInput, path: strin
 /** Opens images in an IDX file. */
 export async function pixelsInIdx(input: ImageInput, path: string, disk: Disk): Promise<InputSamples> {
   const { shape, bytes } = parseIdx(path, (await disk.read(path, MAX_IDX_BYTES))!, 3);
-  return samplesOf(input, { file: path, values: bytes, shape: shape.slice(1), right: () => null, notes: [] });
+  const images = splitSamples(bytes, elementCount(input.shape));
+  return samplesOfPixels(input, { file: path, images, shape: shape.slice(1), right: () => null, notes: [] });
 }
 
 /** Opens images in a table with one column per pixel and an optional label column. */
@@ -88,11 +91,18 @@ export async function pixelsInTable(
     ...rows.notes,
     ...(blank.size > 0 ? [`skipped ${blank.size} empty ${blank.size === 1 ? 'row' : 'rows'}`] : []),
   ];
-  const samples = samplesOf(input, { file: path, values, shape: [size], right, notes });
+  const samples = samplesOfPixels(input, {
+    file: path,
+    images: splitSamples(values, size),
+    shape: [size],
+    right,
+    notes,
+  });
   return { ...samples, ids: rowIds, read: (row, into, offset) => !blank.has(row) && samples.read(row, into, offset) };
 }
 
-function samplesOf(input: ImageInput, { file, values, shape, right, notes }: Pixels): InputSamples {
+/** Returns samples from decoded images. Throws DATA_CORRUPT if their shape or range does not fit the model. */
+export function samplesOfPixels(input: ImageInput, { file, images, shape, right, notes }: Pixels): InputSamples {
   const [height, width, channels] = input.shape;
   const size = height * width * channels;
   const fits = [[height, width, channels], [size], ...(channels === 1 ? [[height, width]] : [])];
@@ -101,20 +111,29 @@ function samplesOf(input: ImageInput, { file, values, shape, right, notes }: Pix
     const problem = `the images are ${shape.join(' x ')}, but the model expects ${input.shape.join(' x ')}`;
     throw unreadable(file, 'images', problem, 'resize them, or pass PNG files, which are resized automatically');
   }
-  for (let at = 0; at < values.length; at++) {
-    if (values[at]! >= 0 && values[at]! <= BRIGHTEST) continue;
-    const hint = `scale the pixels from 0 (black) to either 1 or ${BRIGHTEST} (white)`;
-    throw unreadable(file, 'pixels', `the value ${values[at]} is out of range`, hint);
-  }
-  const write = pixelWriter(input, whiteLevel([values]), isPlanar && channels > 1);
+  const write = pixelWriter(input, whiteLevel(brightestPixel(file, images)), isPlanar && channels > 1);
   return {
-    count: values.length / size,
+    count: images.count,
     name: (index) => `${index + 1}`,
     read(index, into, offset) {
-      write(values, index * size, into, offset);
+      write(images.valuesOf(index), 0, into, offset);
       return true;
     },
     right,
     notes,
   };
+}
+
+/** Throws DATA_CORRUPT if a pixel is out of range. */
+function brightestPixel(file: string, images: RawSamples): number {
+  let brightest = 0;
+  for (let index = 0; index < images.count; index++) {
+    const value = nonnegativeMaximum(images.valuesOf(index));
+    if (!(value >= 0 && value <= BRIGHTEST)) {
+      const hint = `scale the pixels from 0 (black) to either 1 or ${BRIGHTEST} (white)`;
+      throw unreadable(file, 'pixels', `the value ${value} is out of range`, hint);
+    }
+    brightest = Math.max(brightest, value);
+  }
+  return brightest;
 }

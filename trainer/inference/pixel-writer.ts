@@ -1,32 +1,33 @@
+import { Standardizer } from '../../src/kernels/standardize.ts';
+import type { Numbers } from '../data/arrays/npy-array.ts';
 import type { Preparation } from '../data/preparation.ts';
 
 export type ImageInput = Preparation['input'] & { readonly kind: 'images' };
 
 /** Normalizes the image that starts at `pixels[from]` and writes it into a batch in channels-last order. */
-export type PixelWriter = (pixels: ArrayLike<number>, from: number, into: Float32Array, offset: number) => void;
+export type PixelWriter = (pixels: Numbers, from: number, into: Float32Array, offset: number) => void;
 
 /** @param isPlanar whether the source is channels-first, as in PyTorch */
 export function pixelWriter(input: ImageInput, white: number, isPlanar = false): PixelWriter {
-  const { mean, deviation } = input;
   const [height, width, channels] = input.shape;
-  const plane = height * width;
+  const size = height * width * channels;
+  const inLevels = (statistics: readonly number[]) => statistics.map((statistic) => statistic * white);
+  const standardizer = new Standardizer(size, inLevels(input.mean), inLevels(input.deviation));
   return (pixels, from, into, offset) => {
-    for (let at = 0; at < plane * channels; at++) {
-      const channel = at % channels;
-      const source = isPlanar ? channel * plane + Math.floor(at / channels) : at;
-      into[offset + at] = (pixels[from + source]! / white - mean[channel]!) / deviation[channel]!;
-    }
+    const image = pixels.length === size ? pixels : pixels.subarray(from, from + size);
+    standardizer.write(isPlanar ? interleaved(image, channels) : image, into, offset);
   };
 }
 
-/** Returns the pixel value of white: 1 if the brightest pixel is in (0, 1], and 255 otherwise. */
-export function whiteLevel(images: Iterable<ArrayLike<number>>): number {
-  let brightest = 0;
-  for (const pixels of images) {
-    for (let at = 0; at < pixels.length; at++) {
-      if (pixels[at]! > 1) return 255;
-      brightest = Math.max(brightest, pixels[at]!);
-    }
+function interleaved(planes: Numbers, channels: number): Numbers {
+  const pixels = new Float64Array(planes.length);
+  for (let channel = 0, source = 0; channel < channels; channel++) {
+    for (let at = channel; at < pixels.length; at += channels) pixels[at] = planes[source++]!;
   }
-  return brightest === 0 ? 255 : 1;
+  return pixels;
+}
+
+/** Returns the pixel value of white: 1 if the brightest pixel is in (0, 1], and 255 otherwise. */
+export function whiteLevel(brightest: number): number {
+  return brightest > 0 && brightest <= 1 ? 1 : 255;
 }

@@ -1,4 +1,4 @@
-import type { MetricName } from '../../src/config/metrics.ts';
+import { countProgress } from '../../src/support/progress.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { elementCount } from '../models/layers/layer.ts';
@@ -6,10 +6,10 @@ import type { ModelSpec, Topology } from '../models/model-spec.ts';
 import { asTwoLogits } from '../tasks/binary-logit.ts';
 import type { Task } from '../tasks/task.ts';
 import { answerOf, type PredictedRow, type PredictionScore } from './prediction.ts';
+import { batchSizeOf, type Predictor } from './predictor.ts';
 import type { InputSamples } from './samples.ts';
+import { ScoreSums } from './score-sums.ts';
 
-/** The batch size for inference. */
-const BATCH_SIZE = 256;
 const NO_OUTPUTS = new Float32Array(0);
 
 /** Loads a model on a compute backend. The caller must dispose of the result. */
@@ -23,28 +23,30 @@ export interface LoadedModel extends Pick<ModelSpec, 'inputShape' | 'outputShape
 
 /** Runs inference on samples, and scores the model on those that have a target. */
 export async function predictSamples(
-  { compute, parameters, inputShape, outputShape }: LoadedModel,
+  predictor: Predictor,
   samples: InputSamples,
   { usage, task }: { readonly usage: Usage; readonly task: Task },
   take: (row: PredictedRow) => void,
 ): Promise<PredictionScore> {
-  const size = elementCount(inputShape);
-  const width = elementCount(outputShape);
-  const sums = new Map<MetricName, number>(task.metrics.map((metric) => [metric, 0]));
+  const size = elementCount(predictor.spec.inputShape);
+  const width = elementCount(predictor.spec.outputShape);
+  const batchSize = Math.min(batchSizeOf(predictor), samples.count);
+  const sums = new ScoreSums(task);
   let scored = 0;
   let targets = 0;
-  const inputs = new Float32Array(BATCH_SIZE * size);
+  const inputs = new Float32Array(batchSize * size);
   const idName = samples.ids?.name ?? 'row';
   const overflowed: string[] = [];
-  for (let from = 0; from < samples.count; from += BATCH_SIZE) {
-    const end = Math.min(from + BATCH_SIZE, samples.count);
+  using progress = countProgress('predicting', 'sample', samples.count);
+  for (let from = 0; from < samples.count; from += batchSize) {
+    const end = Math.min(from + batchSize, samples.count);
     /** The position in the batch of each sample that could be read. */
     const positions = new Map<number, number>();
     for (let index = from; index < end; index++) {
       if (samples.read(index, inputs, positions.size * size)) positions.set(index, positions.size);
     }
     const batch = { count: positions.size, inputs: inputs.subarray(0, positions.size * size) };
-    const batchOutputs = batch.count === 0 ? NO_OUTPUTS : await compute.outputs(parameters, batch);
+    const batchOutputs = batch.count === 0 ? NO_OUTPUTS : await predictor.outputs(batch);
     for (let index = from; index < end; index++) {
       const name = samples.name(index);
       const id = samples.ids?.values[index] ?? name;
@@ -59,17 +61,16 @@ export async function predictSamples(
       const right = samples.right(index);
       take({ idName, id, name, prediction: { name, ...answerOf(usage, outputs, right) }, outputs });
       if (right === null) continue;
-      const scores = task.scores(outputs, Float32Array.from(right));
-      for (const [metric, sum] of sums) sums.set(metric, sum + scores[metric]!);
+      sums.add(task.scores(outputs, Float32Array.from(right)));
       scored++;
       targets += right.length;
     }
+    progress.advance(end - from);
   }
-  const means = [...sums].map(([metric, sum]) => [metric, sum / targets]);
   const warnings = [...(samples.warnings ?? [])];
   if (overflowed.length > 0) {
     const many = `${overflowed.length} of ${samples.count} samples (first: ${overflowed[0]})`;
     warnings.push(`${many} have no prediction because the model's output is not finite; check them for extreme values`);
   }
-  return { ...(scored > 0 && Object.fromEntries(means)), scored, notes: samples.notes, warnings };
+  return { ...(scored > 0 && sums.per(targets)), scored, notes: samples.notes, warnings };
 }

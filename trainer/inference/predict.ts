@@ -4,16 +4,16 @@ import { nodeDisk } from '../../src/system/disk.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { inputsOf } from '../data/tables/table-samples.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
-import { type Container, parametersOf } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { taskOf } from '../tasks/tasks.ts';
 import { type MemorySamples, memorySamples } from './memory-samples.ts';
 import { openSamples } from './open-samples.ts';
-import { type OpenCompute, predictSamples } from './predict-samples.ts';
+import { predictSamples } from './predict-samples.ts';
 import { predictTexts } from './predict-texts.ts';
 import type { PredictedRow, PredictionScore } from './prediction.ts';
+import type { SavedModel } from './saved-model.ts';
 import { usageOf } from './usage-of.ts';
 
 /**
@@ -23,39 +23,33 @@ import { usageOf } from './usage-of.ts';
  * @throws FILE_INVALID, DATA_MISSING, or DATA_CORRUPT if the data do not fit the model
  */
 export async function predict(
-  container: Container,
+  saved: SavedModel,
   source: string | MemorySamples,
-  openCompute: OpenCompute,
   take: (row: PredictedRow) => void,
 ): Promise<PredictionScore & { readonly backend: BackendName }> {
   if (typeof source === 'string') refuseEmptyPath('PATH', source);
-  const { topology } = container.model;
-  const usage = usageOf(container);
-  requireFit(container, usage);
+  const usage = usageOf(saved);
+  requireFit(saved, usage);
   const { input, scale = [] } = usage.preparation;
+  if (input.kind === 'text' && typeof source === 'string') {
+    const predictor = await saved.predictor();
+    return { ...(await predictTexts(predictor, tokenizerOf(input.tokens), source, take)), backend: predictor.backend };
+  }
   const units = usage.task === 'regression' ? { scale: scale.map(({ deviation }) => deviation) } : {};
   const task = taskOf({ name: usage.task, ...units });
-  const parameters = parametersOf(container);
-  let samples = null;
-  if (typeof source !== 'string') samples = await memorySamples(usage, source, nodeDisk);
-  else if (input.kind !== 'text') samples = await openSamples(usage, source, nodeDisk);
-  const compute = await openCompute(topology, task);
-  const model = { compute, parameters, ...modelSpecOf(topology) };
-  const { backend } = compute;
-  try {
-    if (samples !== null) return { ...(await predictSamples(model, samples, { usage, task }, take)), backend };
-    const tokenizer = tokenizerOf((input as TextInput).tokens);
-    return { ...(await predictTexts(model, tokenizer, source as string, take)), backend };
-  } finally {
-    compute.dispose();
-  }
+  const samples =
+    typeof source === 'string'
+      ? await openSamples(usage, source, nodeDisk)
+      : await memorySamples(usage, source, nodeDisk);
+  const predictor = await saved.predictor();
+  return { ...(await predictSamples(predictor, samples, { usage, task }, take)), backend: predictor.backend };
 }
 
 type Input = Usage['preparation']['input'];
 type TextInput = Input & { readonly kind: 'text' };
 
 /** Throws FILE_INVALID if the preprocessing stored in a model file does not match the model's shapes. */
-function requireFit({ model }: Container, { preparation: { input } }: Usage): void {
+function requireFit({ model }: SavedModel, { preparation: { input } }: Usage): void {
   const { inputShape, outputShape } = modelSpecOf(model.topology);
   const isText = input.kind === 'text';
   const actual = isText ? outputShape.at(-1)! : elementCount(inputShape);

@@ -69,7 +69,9 @@ export function labelProbability(logit: number): number {
 
 /** Returns the index of the largest logit and its softmax probability. */
 export function topClass(logits: Float32Array): { place: number; certainty: number } {
-  const highest = logits.reduce((highest, logit) => Math.max(highest, logit));
-  const total = logits.reduce((sum, logit) => sum + Math.exp(logit - highest), 0);
-  return { place: logits.indexOf(highest), certainty: 1 / total };
+  let place = 0;
+  for (let at = 1; at < logits.length; at++) if (logits[at]! > logits[place]!) place = at;
+  let total = 0;
+  for (let at = 0; at < logits.length; at++) total += Math.exp(logits[at]! - logits[place]!);
+  return { place, certainty: 1 / total };
 }

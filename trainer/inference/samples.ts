@@ -1,3 +1,5 @@
+import type { Numbers } from '../data/arrays/npy-array.ts';
+
 /** Input samples for inference. */
 export interface InputSamples {
   readonly count: number;
@@ -19,4 +21,15 @@ export interface SampleIds {
   /** The column's header. */
   readonly name: string;
   readonly values: readonly string[];
+}
+
+/** The numbers of samples of one size, before preprocessing. */
+export interface RawSamples {
+  readonly count: number;
+  valuesOf(index: number): Numbers;
+}
+
+/** Returns the samples whose numbers are concatenated in `values`. */
+export function splitSamples(values: Numbers, size: number): RawSamples {
+  return { count: values.length / size, valuesOf: (index) => values.subarray(index * size, (index + 1) * size) };
 }

@@ -1,0 +1,47 @@
+import type { Container } from '../formats/mur/container.ts';
+import type { Usage } from '../formats/mur/usage.ts';
+import { setTensorFlowEnvironment } from '../machine/tensorflow-home.ts';
+import type { BackendOptions } from './open-predictor.ts';
+import type { Predictor } from './predictor.ts';
+
+/** The contents of a model file. Its weights are prepared on first use, and then replace the stored ones. */
+export class SavedModel {
+  readonly model: Container['model'];
+  declare readonly usage?: Usage;
+  readonly #fingerprint: string;
+  readonly #options: BackendOptions;
+  #weights: Pick<Predictor, 'tensors'>;
+  #predictor: Promise<Predictor> | undefined;
+
+  constructor({ model, usage, fingerprint, tensors }: Container, options: BackendOptions) {
+    this.model = model;
+    if (usage !== undefined) this.usage = usage;
+    this.#fingerprint = fingerprint;
+    this.#options = options;
+    this.#weights = { tensors: () => tensors };
+  }
+
+  /** Throws BACKEND_UNAVAILABLE, in which case the next call tries again. */
+  predictor(): Promise<Predictor> {
+    this.#predictor ??= this.#prepare().catch((error) => {
+      this.#predictor = undefined;
+      throw error;
+    });
+    return this.#predictor;
+  }
+
+  /** Returns the model with all its weights, which may take a copy of them. */
+  container(): Container {
+    const { model, usage } = this;
+    return { model, fingerprint: this.#fingerprint, tensors: this.#weights.tensors(), ...(usage && { usage }) };
+  }
+
+  async #prepare(): Promise<Predictor> {
+    // The environment must be set before TensorFlow.js loads.
+    const showOtherGpus = setTensorFlowEnvironment();
+    const { openPredictor } = await import('./open-predictor.ts');
+    const predictor = await openPredictor(this.container(), this.#options).finally(showOtherGpus);
+    this.#weights = predictor;
+    return predictor;
+  }
+}
