@@ -1,4 +1,4 @@
-import { run, sliceOf, wordsOf } from './workspace.ts';
+import { run, sliceOf, stripEntries, wordsOf } from './workspace.ts';
 
 type Numbers = Uint8Array | Float32Array | Float64Array;
 
@@ -22,11 +22,19 @@ export class Standardizer {
   write(sample: Numbers, into: Float32Array, offset: number, limit = Infinity): number {
     const size = this.#size;
     if (sample.length !== size) throw new RangeError('a sample does not have the size of its statistics');
-    const written = [sliceOf(into, offset, offset + size)];
-    if (sample instanceof Float64Array) {
-      return run('standardizeDoubles', written, [wordsOf(sample), ...this.#statistics], size, limit);
+    const isDouble = sample instanceof Float64Array;
+    const values = isDouble ? wordsOf(sample) : this.#floatsOf(sample);
+    let outliers = 0;
+    for (let low = 0; low < size; low += stripEntries()) {
+      const high = Math.min(size, low + stripEntries());
+      const inputs = [values, ...this.#statistics].map((vector) => {
+        const words = vector.length / size;
+        return high - low === size ? vector : vector.subarray(words * low, words * high);
+      });
+      const kernel = isDouble ? 'standardizeDoubles' : 'standardizeFloats';
+      outliers += run(kernel, [sliceOf(into, offset + low, offset + high)], inputs, high - low, limit);
     }
-    return run('standardizeFloats', written, [this.#floatsOf(sample), ...this.#statistics], size, limit);
+    return outliers;
   }
 
   #floatsOf(sample: Uint8Array | Float32Array): Float32Array {

@@ -65,7 +65,7 @@ export class ResidentPredictor implements Predictor {
       if (matrix !== undefined) return new SparseWeights(slot.shape, matrix, threads);
       const values = valuesOf(tensors[index]!, slot);
       if (residentEntries + slot.size > MAX_RESIDENT_ENTRIES) return values;
-      resident.push(core.tensor(values, [...slot.shape]));
+      resident.push(core.keep(core.tensor(values, [...slot.shape])));
       residentEntries += slot.size;
       return resident.at(-1)!;
     });

@@ -12,14 +12,14 @@ import type { ModelNode, ModelSpec } from '../models/model-spec.ts';
 /** The cost of a weight if a sample has many rows, as an image or a text does. */
 const WEIGHT_COST = 3;
 /** The cost of a weight if a sample has few rows. A single row has to gather its inputs one by one. */
-const GATHERED_WEIGHT_COST = 5;
+const GATHERED_WEIGHT_COST = 4;
 const MANY_ROWS = 16;
 /** The cost of laying out an input by feature, or an output by row. */
 const TRANSPOSE_COST = 8;
 /** The cost of locating one pixel of a window. */
 const PIXEL_COST = 64;
-/** Winograd's algorithm makes dense 3 x 3 and 5 x 5 convolutions this much faster. */
-const WINOGRAD_GAIN = 2.5;
+/** Winograd's algorithm makes dense convolutions with these windows and no strides this much faster. */
+const WINOGRAD_GAINS: Readonly<Record<string, number>> = { '3,3': 1.8, '5,5': 2.5 };
 
 /**
  * Returns the sparse form of each weight matrix whose product is faster in that form, by layout index.
@@ -72,8 +72,8 @@ function maxWeightsOf(
   const imageEntries = Math.max(elementCount(inputShape), positions * shape.at(-2)!) + positions * outputs;
   if ((isConvolution ? imageEntries : inputs + outputs) > MAX_IMAGE_ENTRIES) return -1;
   const pixels = elementCount(shape.slice(0, -2));
-  const mayUseWinograd = String(config['strides']) === '1,1' && ['3,3', '5,5'].includes(shape.slice(0, -2).join());
-  const denseCost = (inputs * outputs) / (mayUseWinograd ? WINOGRAD_GAIN : 1) / slowdown;
+  const gain = String(config['strides']) === '1,1' ? (WINOGRAD_GAINS[String(shape.slice(0, -2))] ?? 1) : 1;
+  const denseCost = (inputs * outputs) / gain / slowdown;
   const layoutCost = TRANSPOSE_COST * (inputs + outputs) + PIXEL_COST * pixels;
   const weightCost = positions >= MANY_ROWS ? WEIGHT_COST : GATHERED_WEIGHT_COST;
   return Math.min(MAX_SPARSE_WEIGHTS, (denseCost - layoutCost) / weightCost);

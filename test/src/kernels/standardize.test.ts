@@ -4,12 +4,16 @@ import { withBuild } from '../../../src/kernels/workspace.ts';
 import { writeNumbers } from '../../../trainer/data/arrays/numbers-preparation.ts';
 
 const BUILDS = ['avx512', 'avx2', 'wasm'] as const;
-const SIZE = 75;
+/** WebAssembly takes this many values in two strips. */
+const SIZE = 2 ** 15 + 75;
 
 test.each(BUILDS)('%s standardizes to the bits of training, and counts outliers', async (build) => {
   const input = { kind: 'numbers' as const, shape: [SIZE], mean: [40.1, 30, 50], deviation: [29.7] };
-  const ordinary = Array.from({ length: SIZE }, (_, at) => at * 1.37);
-  const unusual = ordinary.with(3, Number.NaN).with(40, -Infinity).with(74, 1e4);
+  const ordinary = Array.from({ length: SIZE }, (_, at) => (at * 1.37) % 100);
+  const unusual = ordinary
+    .with(3, Number.NaN)
+    .with(40, -Infinity)
+    .with(SIZE - 1, 1e4);
   for (const [sample, outliers] of [
     [Uint8Array.from(ordinary), 0],
     [Float32Array.from(unusual), 3],
@@ -19,7 +23,7 @@ test.each(BUILDS)('%s standardizes to the bits of training, and counts outliers'
     writeNumbers(sample, 0, input, expected, 1);
     const standardizer = new Standardizer(SIZE, input.mean, input.deviation);
     expect(await withBuild(build, () => standardizer.write(sample, actual, 1, 10))).toBe(outliers);
-    expect(actual).toEqual(expected);
+    expect(actual.findIndex((value, at) => value !== expected[at])).toBe(-1);
   }
 });
 
