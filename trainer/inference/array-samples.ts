@@ -117,8 +117,9 @@ export function arrayTargets(targets: NpyArray | null, usage: Usage): InputSampl
   const isClass = usage.task === 'classification';
   const { size, read } = targetsAsIn(usage);
   if (targets === null || (!isClass && elementCount(targets.shape.slice(1)) !== size)) return () => null;
+  const places = Array.from({ length: size }, (_, place) => place);
   return (index) => {
-    const right = Array.from({ length: size }, (_, place) => read(targets, index, place));
+    const right = places.map((place) => read(targets, index, place));
     return (isClass && right[0]! < 0) || !right.every(Number.isFinite) ? null : right;
   };
 }

@@ -61,7 +61,7 @@ export async function predictSamples(
       const right = samples.right(index);
       take({ idName, id, name, prediction: { name, ...answerOf(usage, outputs, right) }, outputs });
       if (right === null) continue;
-      sums.add(task.scores(outputs, Float32Array.from(right)));
+      sums.add(task.scores(outputs, new Float32Array(right)));
       scored++;
       targets += right.length;
     }
