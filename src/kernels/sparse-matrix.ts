@@ -1,7 +1,7 @@
 /** These three equal the constants in sparse.c. */
 const SLICE = 8;
 const PANEL_OUTPUTS = 256;
-const BLOCK_INPUTS = 1024;
+const BLOCK_INPUTS = 176;
 
 /**
  * A weight matrix without its zeros, in the sliced ELLPACK format (Kreutzer et al., "A unified sparse matrix data format
@@ -16,7 +16,7 @@ export interface SparseMatrix {
   readonly outputs: number;
   /** The weights, step by step. */
   readonly values: Float32Array;
-  /** Sixteen bits for each weight: its input, counted from 1 within the block. Padding has 0. */
+  /** One byte for each weight: its input, counted from 1 within the block. Padding has 0. */
   readonly features: Uint32Array;
   /** One byte for each output of each slice: its position in the panel. */
   readonly targets: Uint32Array;
@@ -59,7 +59,7 @@ export function sparseMatrixOf(dense: DenseMatrix, maxWeights: number): SparseMa
     if (starts[block.firstSlice + PANEL_OUTPUTS / SLICE]! * SLICE > maxWeights) return null;
   }
   const values = new Float32Array(starts.at(-1)! * SLICE);
-  const features = new Uint32Array(values.length / 2);
+  const features = new Uint32Array(values.length / 4);
   const sparse = { inputs, outputs, values, features, targets: new Uint32Array(targets.buffer), starts };
   for (const block of blocks) copyWeights(dense, block, sparse);
   return sparse;
@@ -68,7 +68,7 @@ export function sparseMatrixOf(dense: DenseMatrix, maxWeights: number): SparseMa
 /** Returns the row-major weights, with their zeros. */
 export function denseWeightsOf(sparse: SparseMatrix): Float32Array {
   const { inputs, outputs, values, starts } = sparse;
-  const features = new Uint16Array(sparse.features.buffer);
+  const features = new Uint8Array(sparse.features.buffer);
   const targets = new Uint8Array(sparse.targets.buffer);
   const weights = new Float32Array(inputs * outputs);
   for (const { firstInput, firstOutput, firstSlice } of blocksOf(inputs, outputs)) {
@@ -110,7 +110,7 @@ function countWeights(
 function copyWeights({ entries, codebook, outputs }: DenseMatrix, block: Block, sparse: SparseMatrix): void {
   const { firstInput, endInput, firstOutput, width, firstSlice } = block;
   const { values, starts } = sparse;
-  const features = new Uint16Array(sparse.features.buffer);
+  const features = new Uint8Array(sparse.features.buffer);
   /** Where the next weight of each output goes. */
   const next = new Int32Array(PANEL_OUTPUTS);
   for (const [rank, target] of new Uint8Array(sparse.targets.buffer, firstSlice * SLICE, PANEL_OUTPUTS).entries()) {

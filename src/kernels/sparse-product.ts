@@ -6,8 +6,8 @@ export const MAX_SPARSE_WEIGHTS = 6 * 2 ** 20;
 export const MAX_IMAGE_ENTRIES = 2 ** 21;
 
 /** `SPARSE_SCRATCH` in sparse.c. */
-const SCRATCH_ENTRIES = (1 + 1024 + 256) * 32 + 1024;
-/** Their scratch memory takes a sixth of the workspace. */
+const SCRATCH_ENTRIES = 256 * 32 + 176 + 24 * (1 + 176) * 32;
+/** Their scratch memory takes over half of the workspace. */
 const MAX_THREADS = 64;
 /** A thread must get this many multiplications to be worth waking. */
 const MIN_THREAD_COST = 2 ** 21;

@@ -2,11 +2,12 @@
 //
 // A tile of rows is first laid out by feature, so that one weight multiplies whole vectors. Each output sums its terms in
 // the order of the inputs, so its bits depend on neither the width of a tile nor the number of threads.
-enum { SLICE = 8, PANEL_OUTPUTS = 256, BLOCK_INPUTS = 1024 };
-// A block of this many rows takes 128 KiB, which fits the second-level cache. Eight vectors of sums stay in registers.
+enum { SLICE = 8, PANEL_OUTPUTS = 256, BLOCK_INPUTS = 176 };
+// A block of this many rows takes 22 KiB, which fits the first-level cache. Eight vectors of sums stay in registers.
 enum { TILE = 32, ACCUMULATORS = 8 };
-// A thread's scratch memory holds a block of features after a zero feature, the sums of a panel, and a row of zeros.
-enum { SUMS_AT = (1 + BLOCK_INPUTS) * TILE, ZEROS_AT = SUMS_AT + PANEL_OUTPUTS * TILE, SPARSE_SCRATCH = ZEROS_AT + BLOCK_INPUTS };
+// A thread's scratch memory holds the sums of a panel, a row of zeros, and blocks of features that each follow a zero feature.
+enum { ZEROS_AT = PANEL_OUTPUTS * TILE, BLOCKS_AT = ZEROS_AT + BLOCK_INPUTS, KEPT_BLOCKS = 24 };
+enum { SPARSE_SCRATCH = BLOCKS_AT + KEPT_BLOCKS * (1 + BLOCK_INPUTS) * TILE };
 
 typedef float Octet __attribute__((ext_vector_type(8), aligned(4), may_alias));
 typedef int IntOctet __attribute__((ext_vector_type(8), aligned(4), may_alias));
@@ -20,7 +21,7 @@ typedef struct {
 typedef struct {
   float *y, *scratch;
   const float *x, *bias, *values;
-  const uint16_t* features;
+  const uint8_t* features;
   const uint8_t* targets;
   const unsigned* starts;
   Windows windows;
@@ -71,17 +72,18 @@ static void findCorners(Corner* corners, const Windows* w, int first, int count)
 }
 
 // Lays out the features from `first` up to `end` of `count` windows in a tile. Its other columns become zero.
-static void packTile(const SparseProduct* p, float* scratch, int width, const Corner* corners, int count, int first, int end) {
+static void packTile(
+  const SparseProduct* p, float* block, const float* zeros, int width, const Corner* corners, int count, int first, int end) {
   const Windows w = p->windows;
-  for (int i = 0; i < width; i++) scratch[i] = 0;
+  for (int i = 0; i < width; i++) block[i] = 0;
   for (int feature = first, length; feature < end; feature += length) {
     const int tap = feature / w.channels, channel = feature % w.channels, down = tap / w.filterWidth, right = tap % w.filterWidth;
     length = smaller(w.channels - channel, end - feature);
-    float* tile = scratch + (1 + feature - first) * width;
+    float* tile = block + (1 + feature - first) * width;
     for (int from = 0; from < width; from += 8) {
       const float* rows[8];
       UNROLLED(i, 8) {
-        rows[i] = scratch + ZEROS_AT;
+        rows[i] = zeros;
         if (from + i >= count) continue;
         const Corner corner = corners[from + i];
         const unsigned row = corner.row + down, column = corner.column + right;
@@ -96,7 +98,7 @@ static void packTile(const SparseProduct* p, float* scratch, int width, const Co
 
 // Adds a slice's products with a tile to their sums. A narrow tile takes several outputs at once, to hide the latency.
 INLINED void multiplySlice(
-  float* sums, const float* tile, const float* values, const uint16_t* features, const uint8_t* targets, int steps,
+  float* sums, const float* tile, const float* values, const uint8_t* features, const uint8_t* targets, int steps,
   int isFirst, const int vectors) {
   const int together = ACCUMULATORS / vectors, width = vectors * LANES;
   for (int output = 0; output < SLICE; output += together) {
@@ -112,7 +114,7 @@ INLINED void multiplySlice(
 
 // With a single row, the lanes are the outputs of the slice.
 INLINED void multiplySliceByRow(
-  float* sums, const float* row, const float* values, const uint16_t* features, const uint8_t* targets, int steps, int isFirst) {
+  float* sums, const float* row, const float* values, const uint8_t* features, const uint8_t* targets, int steps, int isFirst) {
   Octet sum, inputs;
   UNROLLED(i, SLICE) sum[i] = isFirst ? 0 : sums[targets[i]];
   for (; steps > 0; steps--, values += SLICE, features += SLICE) {
@@ -122,12 +124,12 @@ INLINED void multiplySliceByRow(
   UNROLLED(i, SLICE) sums[targets[i]] = sum[i];
 }
 
-static void multiplyBlock(const SparseProduct* p, float* scratch, int width, int block, int outputs, int isFirst) {
+static void multiplyBlock(const SparseProduct* p, float* sums, const float* tile, int width, int block, int outputs, int isFirst) {
   const int first = block * (PANEL_OUTPUTS / SLICE);
   for (int slice = first; slice < first + ceilingOf(outputs, SLICE); slice++) {
     const long start = (long)p->starts[slice] * SLICE;
     const int steps = p->starts[slice + 1] - p->starts[slice];
-#define OPERANDS scratch + SUMS_AT, scratch, p->values + start, p->features + start, p->targets + slice * SLICE, steps, isFirst
+#define OPERANDS sums, tile, p->values + start, p->features + start, p->targets + slice * SLICE, steps, isFirst
     if (width == 1) multiplySliceByRow(OPERANDS);
     else if (width == TILE) multiplySlice(OPERANDS, TILE / LANES);
     else if (width == TILE / 2) multiplySlice(OPERANDS, TILE / 2 / LANES);
@@ -176,16 +178,17 @@ static void sparseTask(const void* product, int task, int thread) {
   for (int panel = firstPanel; panel < endPanel; panel++) {
     const int first = panel * PANEL_OUTPUTS, outputs = smaller(PANEL_OUTPUTS, p->outputs - first);
     for (int block = 0; block < blocks; block++) {
-      if (blocks > 1 || panel == firstPanel)
-        packTile(p, scratch, width, corners, count, block * BLOCK_INPUTS, smaller(inputs, (block + 1) * BLOCK_INPUTS));
-      multiplyBlock(p, scratch, width, panel * blocks + block, outputs, block == 0);
+      const int isKept = blocks <= KEPT_BLOCKS, end = smaller(inputs, (block + 1) * BLOCK_INPUTS);
+      float* tile = scratch + BLOCKS_AT + isKept * block * (1 + BLOCK_INPUTS) * width;
+      if (!isKept || panel == firstPanel) packTile(p, tile, scratch + ZEROS_AT, width, corners, count, block * BLOCK_INPUTS, end);
+      multiplyBlock(p, scratch, tile, width, panel * blocks + block, outputs, block == 0);
     }
-    unpackSums(p, p->y + (long)firstRow * p->outputs + first, scratch + SUMS_AT, p->bias + first, width, count, outputs);
+    unpackSums(p, p->y + (long)firstRow * p->outputs + first, scratch, p->bias + first, width, count, outputs);
   }
 }
 
 void KERNEL(sparseProduct)(
-  float* y, float* scratch, const float* x, const float* bias, const float* values, const uint16_t* features,
+  float* y, float* scratch, const float* x, const float* bias, const float* values, const uint8_t* features,
   const uint8_t* targets, const unsigned* starts, const Windows* windows, int rows, int outputs, int relu, int threads) {
   const int tiles = ceilingOf(rows, TILE);
   // Two tasks for each thread even out the load.

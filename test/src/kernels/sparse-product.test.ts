@@ -66,7 +66,7 @@ const upTo = (max: number) => fc.integer({ min: 1, max });
 test('every build gives the exact product, for odd shapes and outputs without weights', async () => {
   const shapes = fc.record({
     rows: fc.oneof(upTo(3), upTo(70)),
-    inputs: fc.oneof(upTo(40), fc.constantFrom(1023, 1024, 1025, 2051)),
+    inputs: fc.oneof(upTo(40), fc.constantFrom(175, 176, 177, 4224, 4225)),
     outputs: fc.oneof(upTo(20), fc.constantFrom(255, 256, 257)),
     density: fc.constantFrom(0, 0.02, 0.1),
     relu: fc.boolean(),
