@@ -48,8 +48,9 @@ export function forwardPass(
       outputs.push(node.layer.call(given, call));
       continue;
     }
-    // No backward pass follows, so free intermediate tensors early. Clone, because a layer may return its input.
-    outputs.push(core.tidy(() => core.clone(node.layer.call(given, call))));
+    // No backward pass follows, so free intermediate tensors early. A layer that returns its input needs a clone.
+    const output = core.tidy(() => node.layer.call(given, call));
+    outputs.push(given.includes(output) ? core.clone(output) : output);
     for (const at of node.inputs) if (at !== -1 && lastUse[at] === index) outputs[at]!.dispose();
   }
   return outputs.at(-1)!;
