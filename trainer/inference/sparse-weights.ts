@@ -15,7 +15,7 @@ const WEIGHT_COST = 3;
 const GATHERED_WEIGHT_COST = 4;
 const MANY_ROWS = 16;
 /** The cost of laying out an input by feature, or an output by row. */
-const TRANSPOSE_COST = 8;
+const TRANSPOSE_COST = 12;
 /** The cost of locating one pixel of a window. */
 const PIXEL_COST = 64;
 /** Winograd's algorithm makes dense convolutions with these windows and no strides this much faster. */
