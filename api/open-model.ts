@@ -1,9 +1,9 @@
 import { MurmurError } from '../src/support/errors.ts';
+import type { OpenCompute } from '../trainer/inference/evaluate.ts';
 import type { EvaluateInit } from '../trainer/inference/evaluate-path.ts';
 import type { GenerationSettings } from '../trainer/inference/generate.ts';
+import type { BackendOptions } from '../trainer/inference/inference-backend.ts';
 import type { MemorySamples } from '../trainer/inference/memory-samples.ts';
-import type { BackendOptions } from '../trainer/inference/open-predictor.ts';
-import type { OpenCompute } from '../trainer/inference/predict-samples.ts';
 import type { PredictedRow } from '../trainer/inference/prediction.ts';
 import { SavedModel } from '../trainer/inference/saved-model.ts';
 import { usageOf } from '../trainer/inference/usage-of.ts';
@@ -41,7 +41,6 @@ export async function openModel(file: string | null | undefined, options: Backen
     throw new MurmurError({ code: 'FILE_INVALID', file: String(file), field: 'file', problem, hint });
   }
   const saved = new SavedModel(await openContainer(file), options);
-  const open = openCompute(options);
   return {
     saved,
     usage: usageOf(saved),
@@ -51,7 +50,7 @@ export async function openModel(file: string | null | undefined, options: Backen
     },
     async *generate(settings: GenerationSettings) {
       const { generateText } = await import('../trainer/inference/generate.ts');
-      yield* generateText(saved.container(), settings, open);
+      yield* generateText(saved, settings);
     },
     async evaluate(init: EvaluateInit) {
       const { evaluatePath } = await import('../trainer/inference/evaluate-path.ts');

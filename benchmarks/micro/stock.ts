@@ -6,16 +6,22 @@
 import '@tensorflow/tfjs-backend-wasm';
 import {
   _FusedMatMul,
+  Add,
   BatchMatMul,
+  Cast,
   getKernel,
   Identity,
   type KernelConfig,
   losses,
+  Multiply,
   oneHot,
+  RealDiv,
   registerKernel,
   type Scalar,
+  Sub,
   Sum,
   type Tensor,
+  Transpose,
   tensor,
   tidy,
   unregisterKernel,
@@ -81,7 +87,9 @@ async function stockStep({ layout }: Compute, topology: unknown): Promise<Step> 
 
 /** Our kernels that a model of dense layers uses. */
 function denseKernels(): KernelConfig[] {
-  return [BatchMatMul, _FusedMatMul, Identity, Sum].map((name) => getKernel(name, 'wasm'));
+  return [Add, BatchMatMul, Cast, _FusedMatMul, Identity, Multiply, RealDiv, Sub, Sum, Transpose].map((name) =>
+    getKernel(name, 'wasm'),
+  );
 }
 
 function useKernels(kernels: readonly KernelConfig[]): void {

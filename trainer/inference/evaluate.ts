@@ -9,7 +9,10 @@ import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { modelSpecOf, type Topology } from '../models/model-spec.ts';
 import type { Task } from '../tasks/task.ts';
-import type { OpenCompute } from './predict-samples.ts';
+
+/** Loads a model on a compute backend. The caller must dispose of the result. */
+export type OpenCompute = (topology: Topology, task?: Task) => Promise<Compute>;
+
 import { taskOfTestSet } from './score-test-set.ts';
 
 export interface EvaluationComponents {

@@ -1,13 +1,12 @@
-import { configError, isFailure, MurmurError } from '../../src/support/errors.ts';
+import { configError, MurmurError } from '../../src/support/errors.ts';
 import { countProgress } from '../../src/support/progress.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import type { Decoder } from '../compute/decoder.ts';
 import type { Tokenizer } from '../data/text/tokenizer.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
-import { type Container, parametersOf } from '../formats/mur/container.ts';
-import { elementCount } from '../models/layers/layer.ts';
-import { graphOf, modelSpecOf, specifyGraph, type Topology } from '../models/model-spec.ts';
-import type { LoadedModel, OpenCompute } from './predict-samples.ts';
+import { parametersOf } from '../formats/mur/container.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
+import type { SavedModel } from './saved-model.ts';
 
 export interface GenerationSettings {
   /** The text to continue. An empty prompt is treated as a newline. */
@@ -22,8 +21,6 @@ export interface GenerationSettings {
 /** A UTF-8 character has up to four bytes, and each byte may be its own token. */
 const MAX_CHARACTER_TOKENS = 4;
 const BROKEN = '\u{FFFD}';
-/** The shortest window in which attention mixes positions. */
-const TRIAL_WINDOW = 2;
 
 /**
  * Yields the prompt, then the generated text piece by piece. The same seed gives the same text.
@@ -31,14 +28,13 @@ const TRIAL_WINDOW = 2;
  * @throws FILE_INVALID if the model is not a language model, CONFIG_INVALID if the prompt cannot be tokenized
  */
 export async function* generateText(
-  container: Container,
+  saved: SavedModel,
   { prompt, length, seed, temperature }: GenerationSettings,
-  openCompute: OpenCompute,
 ): AsyncGenerator<string> {
-  const tokenizer = tokenizerOfModel(container);
+  const tokenizer = tokenizerOfModel(saved);
   const tokens = readPrompt(prompt, tokenizer);
   yield prompt;
-  using decoder = await openDecoder(container, openCompute);
+  using decoder = await openDecoder(saved);
   const random = seededRandom(seed).fork('text');
   using progress = countProgress('generating text', 'token', length);
   const next = async () => {
@@ -49,28 +45,14 @@ export async function* generateText(
   yield* decodeStream(tokenizer, tokens, length, next);
 }
 
-async function openDecoder(container: Container, openCompute: OpenCompute): Promise<Decoder> {
-  const { topology } = container.model;
-  const compute = await openCompute(withShortWindow(topology));
-  compute.dispose();
-  // TensorFlow.js must not load before `openCompute` has set its environment.
+async function openDecoder(saved: SavedModel): Promise<Decoder> {
+  const backend = await saved.backend();
+  // TensorFlow.js must not load before its environment is set.
   const { Decoder } = await import('../compute/decoder.ts');
-  return Decoder.open(compute.backend, modelSpecOf(topology), parametersOf(container));
+  return Decoder.open(backend, modelSpecOf(saved.model.topology), parametersOf(saved.container()));
 }
 
-/** A backend is selected by a training step, which over a long window would take longer than hundreds of tokens. */
-function withShortWindow(topology: Topology): Topology {
-  const [input, ...layers] = graphOf(modelSpecOf(topology).topology);
-  try {
-    return specifyGraph([{ ...input!, config: { batch_input_shape: [null, TRIAL_WINDOW] } }, ...layers]).topology;
-  } catch (error) {
-    // A layer such as Reshape fixes the window's length.
-    if (isFailure(error, 'CONFIG_INVALID')) return topology;
-    throw error;
-  }
-}
-
-function tokenizerOfModel({ model, usage }: Container): Tokenizer {
+function tokenizerOfModel({ model, usage }: SavedModel): Tokenizer {
   const refusal = (problem: string) => {
     const hint = 'use a model that was trained with data.kind=text';
     return new MurmurError({ code: 'FILE_INVALID', file: model.name, field: 'model', problem, hint });
@@ -141,16 +123,4 @@ export function sampleToken(outputs: Float32Array, temperature: number, random: 
   }
   // Rounding can leave a small remainder, in which case no token was chosen.
   return outputs.indexOf(highest);
-}
-
-/** Returns the logits of the token that follows `tokens`, in one pass over the padded window. */
-export async function nextLogits(model: LoadedModel, tokens: readonly number[]): Promise<Float32Array> {
-  const [context, vocabulary] = model.outputShape as [number, number];
-  const seen = tokens.slice(-context);
-  const inputs = new Float32Array(elementCount(model.inputShape));
-  inputs.set(seen);
-  const outputs = await model.compute.outputs(model.parameters, { count: 1, inputs });
-  // The model is causal, so the zero padding after the last token does not affect its logits.
-  const end = vocabulary * Math.max(1, seen.length);
-  return outputs.subarray(end - vocabulary, end);
 }

@@ -1,8 +1,6 @@
 import { countProgress } from '../../src/support/progress.ts';
-import type { Compute } from '../compute/compute.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { elementCount } from '../models/layers/layer.ts';
-import type { ModelSpec, Topology } from '../models/model-spec.ts';
 import { asTwoLogits } from '../tasks/binary-logit.ts';
 import type { Task } from '../tasks/task.ts';
 import { answerOf, type PredictedRow, type PredictionScore } from './prediction.ts';
@@ -11,15 +9,6 @@ import type { InputSamples } from './samples.ts';
 import { ScoreSums } from './score-sums.ts';
 
 const NO_OUTPUTS = new Float32Array(0);
-
-/** Loads a model on a compute backend. The caller must dispose of the result. */
-export type OpenCompute = (topology: Topology, task?: Task) => Promise<Compute>;
-
-/** A trained model that is loaded on a compute backend. */
-export interface LoadedModel extends Pick<ModelSpec, 'inputShape' | 'outputShape'> {
-  readonly compute: Compute;
-  readonly parameters: Float32Array;
-}
 
 /** Runs inference on samples, and scores the model on those that have a target. */
 export async function predictSamples(

@@ -1,12 +1,8 @@
 import type { BackendName } from '../../src/config/backends.ts';
-import { MurmurError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
-import { inputsOf } from '../data/tables/table-samples.ts';
 import { tokenizerOf } from '../data/text/tokens.ts';
-import type { Usage } from '../formats/mur/usage.ts';
-import { elementCount } from '../models/layers/layer.ts';
-import { modelSpecOf } from '../models/model-spec.ts';
+import { requireFit } from '../formats/interchange/require-fit.ts';
 import { taskOf } from '../tasks/tasks.ts';
 import { type MemorySamples, memorySamples } from './memory-samples.ts';
 import { openSamples } from './open-samples.ts';
@@ -43,28 +39,4 @@ export async function predict(
       : await memorySamples(usage, source, nodeDisk);
   const predictor = await saved.predictor();
   return { ...(await predictSamples(predictor, samples, { usage, task }, take)), backend: predictor.backend };
-}
-
-type Input = Usage['preparation']['input'];
-type TextInput = Input & { readonly kind: 'text' };
-
-/** Throws FILE_INVALID if the preprocessing stored in a model file does not match the model's shapes. */
-function requireFit({ model }: SavedModel, { preparation: { input } }: Usage): void {
-  const { inputShape, outputShape } = modelSpecOf(model.topology);
-  const isText = input.kind === 'text';
-  const actual = isText ? outputShape.at(-1)! : elementCount(inputShape);
-  const declared = isText ? tokenizerOf(input.tokens).vocabulary : sizeOf(input);
-  if (actual === declared) return;
-  const problem = `the file declares ${declared} ${isText ? 'tokens' : 'inputs'}, but its model has ${actual}`;
-  throw new MurmurError({
-    code: 'FILE_INVALID',
-    file: model.name,
-    field: 'usage',
-    problem,
-    hint: 'use an unmodified model file from the run',
-  });
-}
-
-function sizeOf(input: Exclude<Input, TextInput>): number {
-  return input.kind === 'table' ? inputsOf(input) : elementCount(input.shape);
 }

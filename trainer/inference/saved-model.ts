@@ -1,7 +1,9 @@
+import type { BackendName } from '../../src/config/backends.ts';
 import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { setTensorFlowEnvironment } from '../machine/tensorflow-home.ts';
-import type { BackendOptions } from './open-predictor.ts';
+import { modelSpecOf } from '../models/model-spec.ts';
+import type { BackendOptions } from './inference-backend.ts';
 import type { Predictor } from './predictor.ts';
 
 /** The contents of a model file. Its weights are prepared on first use, and then replace the stored ones. */
@@ -11,6 +13,7 @@ export class SavedModel {
   readonly #fingerprint: string;
   readonly #options: BackendOptions;
   #weights: Pick<Predictor, 'tensors'>;
+  #backend: BackendName | undefined;
   #predictor: Promise<Predictor> | undefined;
 
   constructor({ model, usage, fingerprint, tensors }: Container, options: BackendOptions) {
@@ -19,6 +22,16 @@ export class SavedModel {
     this.#fingerprint = fingerprint;
     this.#options = options;
     this.#weights = { tensors: () => tensors };
+  }
+
+  /** Starts the backend, which is selected only once. Throws BACKEND_UNAVAILABLE. */
+  async backend(): Promise<BackendName> {
+    if (this.#backend !== undefined) return this.#backend;
+    // The environment must be set before TensorFlow.js loads.
+    const showOtherGpus = setTensorFlowEnvironment();
+    const { startInferenceBackend } = await import('./inference-backend.ts');
+    this.#backend = await startInferenceBackend(modelSpecOf(this.model.topology), this.#options).finally(showOtherGpus);
+    return this.#backend;
   }
 
   /** Throws BACKEND_UNAVAILABLE, in which case the next call tries again. */
@@ -37,10 +50,9 @@ export class SavedModel {
   }
 
   async #prepare(): Promise<Predictor> {
-    // The environment must be set before TensorFlow.js loads.
-    const showOtherGpus = setTensorFlowEnvironment();
+    const backend = await this.backend();
     const { openPredictor } = await import('./open-predictor.ts');
-    const predictor = await openPredictor(this.container(), this.#options).finally(showOtherGpus);
+    const predictor = await openPredictor(backend, this.container());
     this.#weights = predictor;
     return predictor;
   }

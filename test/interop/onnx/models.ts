@@ -55,6 +55,7 @@ const furtherExamples: typeof examples = {
   Dense: [
     [[4], { units: 5, lora_rank: 2, activation: 'tanh' }],
     [sequence, { units: 5, lora_rank: 2, hashed_to: 9 }],
+    [[4], { units: 5, lora_rank: 2, weight_norm: true }],
     [image, { units: 3, use_bias: false }],
   ],
   Conv2D: [

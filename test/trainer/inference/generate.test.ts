@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
-import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import type { Preparation } from '../../../trainer/data/preparation.ts';
 import { tokenizerOf } from '../../../trainer/data/text/tokens.ts';
 import type { Container } from '../../../trainer/formats/mur/container.ts';
@@ -10,7 +9,7 @@ import {
   generateText,
   sampleToken,
 } from '../../../trainer/inference/generate.ts';
-import type { OpenCompute } from '../../../trainer/inference/predict-samples.ts';
+import { SavedModel } from '../../../trainer/inference/saved-model.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { failureOf } from '../../support/failures.ts';
 import { smallTokenizer } from '../../support/small-tokenizer.ts';
@@ -36,12 +35,10 @@ const text: Preparation = {
   outputs: null,
 };
 
-const openCompute: OpenCompute = (topology) => createCompute({ topology, backend: null });
-
 async function write(from: Container, options: Partial<GenerationSettings>): Promise<string[]> {
   const pieces: string[] = [];
   const all = { prompt: 'a', length: 6, seed: 1, temperature: 0, ...options };
-  for await (const piece of generateText(from, all, openCompute)) pieces.push(piece);
+  for await (const piece of generateText(new SavedModel(from, {}), all)) pieces.push(piece);
   return pieces;
 }
 

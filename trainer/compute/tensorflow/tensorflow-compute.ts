@@ -13,6 +13,7 @@ import {
   type LayerInputs,
 } from '../compute.ts';
 import { DeviceGradient } from '../device-gradient.ts';
+import { isInstalled } from '../installed-backends.ts';
 import { microBatches } from '../micro-batches.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';
@@ -29,8 +30,7 @@ import { chooseBackend, OUT_OF_MEMORY, onBackend } from '../backends.ts';
 import { forwardPass, inputsOf, variablesOf } from '../forward-pass.ts';
 import { HostGradient } from '../host-gradient.ts';
 import { runTrialStep } from '../trial-step.ts';
-import { locateWebGpu, NoAdapter, openGpu } from '../webgpu/adapter.ts';
-import { locateBuild } from './native-builds.ts';
+import { NoAdapter, openGpu } from '../webgpu/adapter.ts';
 import { NoGpu } from './native-tensorflow.ts';
 
 /** Batch size for evaluation: large enough to keep the backend busy, and small enough to fit wide layers in memory. */
@@ -91,14 +91,7 @@ function printFallback(message: string): void {
 async function tryBackend(request: ProbeRequest, probe: NonNullable<ComputeInit['probe']>): Promise<Trial> {
   const { backend, tensorflowFolder: folder } = request;
   if (computesInThreads(backend)) return tryModel(request);
-  const isInstalled = backend === 'webgpu' ? locateWebGpu(folder) !== null : hasTensorFlow(backend, folder);
-  return isInstalled ? probe(request) : { outcome: 'absent' };
-}
-
-/** Returns whether a TensorFlow build for this backend is installed. The GPU build can also serve as `tensorflow`. */
-function hasTensorFlow(backend: BackendName, folder: string | null): boolean {
-  if (locateBuild('tensorflow-gpu', folder).length > 0) return true;
-  return backend === 'tensorflow' && locateBuild('tensorflow', folder).length > 0;
+  return isInstalled(backend, folder) ? probe(request) : { outcome: 'absent' };
 }
 
 /** Starts a backend in this process and runs one training step of a model on it. Throws if either fails. */

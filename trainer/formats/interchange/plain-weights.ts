@@ -20,11 +20,13 @@ export function withPlainWeights(
     return parameters.subarray(offset, offset + size);
   };
   for (const [place, { variables }] of plain.nodes.entries()) {
-    const { config, variables: from } = nodes[place]!;
+    const { config, variables: stored } = nodes[place]!;
+    const lengthAt = stored.find((variable) => layout.tensors[variable]!.name.endsWith('/kernel_length'));
+    const length = lengthAt === undefined ? undefined : valuesAt(lengthAt);
+    const from = stored.filter((variable) => variable !== lengthAt);
     for (const [index, variable] of variables.entries()) {
       const { offset, shape } = plain.layout.tensors[variable]!;
       const values = valuesAt(from[index]!);
-      const length = config['weight_norm'] === true ? valuesAt(from.at(-1)!) : undefined;
       const needsMaterializing = index === 0 && isReparameterized(config);
       all.set(needsMaterializing ? materializeWeights(config, shape, { kernel: values, length }) : values, offset);
     }

@@ -55,13 +55,13 @@ export const dense: Layer = {
     };
   },
 
-  call([x], call) {
-    const { core, config, variables, mode } = call;
-    const kernel = effectiveWeights(call, [x!.shape.at(-1)!, Number(config['units'])]) as Tensor2D;
-    const others = variables.slice(1, config['weight_norm'] === true ? -1 : undefined) as Tensor2D[];
-    const bias = config['use_bias'] === true ? others.shift() : undefined;
+  call([x], { core, config, variables, mode }) {
+    const base = config['lora_rank'] === undefined ? variables : variables.slice(0, -2);
+    const [down, up] = variables.slice(base.length) as Tensor2D[];
+    const shape = [x!.shape.at(-1)!, Number(config['units'])];
+    const kernel = effectiveWeights({ core, config, variables: base }, shape) as Tensor2D;
+    const bias = config['use_bias'] === true ? base[1] : undefined;
     const rows = core.reshape(x!, [-1, x!.shape.at(-1)!]) as Tensor2D;
-    const [down, up] = others;
     const adapted = down === undefined ? null : core.matMul(core.matMul(rows, down), up!);
     const activation = config['activation'];
     const output = product(core, rows, { kernel, bias, adapted, activation, mode });

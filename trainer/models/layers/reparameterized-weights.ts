@@ -11,7 +11,7 @@ type Shape = readonly number[];
 const MAX_HASHED_ENTRIES = 2 ** 25;
 
 /** Added to the squared norm in weight normalization, so that a fully pruned output stays zero instead of NaN. */
-const NORM_EPSILON = 1e-4;
+export const NORM_EPSILON = 1e-4;
 
 /** Optional settings that compute a layer's weights from other trainable parameters. */
 export const reparameterizationSettings = {
@@ -102,7 +102,10 @@ export function reparameterizeVariables(
 }
 
 /** Computes a layer's effective weight tensor from its variables. */
-export function effectiveWeights({ core, config, variables }: LayerCall, shape: Shape): Tensor {
+export function effectiveWeights(
+  { core, config, variables }: Pick<LayerCall, 'core' | 'config' | 'variables'>,
+  shape: Shape,
+): Tensor {
   const [kernel] = variables;
   if (!isReparameterized(config)) return kernel!;
   if (config['paired'] === true) return core.concat([kernel!, core.neg(kernel!)], -1);

@@ -1,11 +1,9 @@
 /** Computes reparameterized weights in the graph, so that the file holds only the parameters, quantized or not. */
 
 import { elementCount } from '../../../models/layers/layer.ts';
+import { NORM_EPSILON } from '../../../models/layers/reparameterized-weights.ts';
 import type { Graph, Value } from '../graph.ts';
 import type { ConversionCall, Shape } from './conversion.ts';
-
-/** Weight normalization adds this to the squared norm, as in training. */
-const NORM_EPSILON = 1e-4;
 
 /** The counterpart of `effectiveWeights`. `shape` is that of the plain kernel. */
 export function effectiveKernel({ graph, config, weights }: ConversionCall, shape: Shape): Value {
