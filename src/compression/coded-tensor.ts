@@ -23,6 +23,7 @@ export function restoreTensors(tensors: readonly StoredTensor[], layout: Layout,
       continue;
     }
     const { codes, codebook } = tensor;
-    for (let i = 0; i < size; i++) into[offset + i] = codes[i] === 0 ? 0 : codebook[codes[i]! - 1]!;
+    const values = Float32Array.of(0, ...codebook);
+    for (let i = 0; i < size; i++) into[offset + i] = values[codes[i]!]!;
   }
 }

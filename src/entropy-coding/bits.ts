@@ -49,7 +49,7 @@ export class BitWriter {
   /** Writes the lowest `bits` (0 to 48) bits of `value`. */
   writeLong(value: number, bits: number): void {
     if (bits > MAX_BITS_PER_CALL) this.write(Math.floor(value / 2 ** MAX_BITS_PER_CALL), bits - MAX_BITS_PER_CALL);
-    this.write(value % 2 ** MAX_BITS_PER_CALL, Math.min(bits, MAX_BITS_PER_CALL));
+    this.write(value & ((1 << MAX_BITS_PER_CALL) - 1), Math.min(bits, MAX_BITS_PER_CALL));
   }
 
   /** Lets a faster routine continue the code. It gets the incomplete byte, writes complete ones, and returns the next. */
@@ -102,6 +102,19 @@ export class BitReader {
     this.#held <<= bits;
     this.#heldBits -= bits;
     return value;
+  }
+
+  /** Returns the next `bits` (1 to 24) bits without reading them. Bits past the end are zero. */
+  peek(bits: number): number {
+    if (this.#heldBits < bits) this.#refill();
+    return this.#held >>> (32 - bits);
+  }
+
+  /** Discards bits (1 to 24) that `peek` has returned. */
+  skip(bits: number): void {
+    if (this.#heldBits < bits) throw invalidCode('is truncated');
+    this.#held <<= bits;
+    this.#heldBits -= bits;
   }
 
   /** Reads zeros up to and including a one, and returns the number of zeros. Throws if there are more than `limit`. */

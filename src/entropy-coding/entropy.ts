@@ -13,6 +13,12 @@ export function sparseSignBits(share: number): number {
 /** Returns the histogram of the byte values. */
 export function histogramOf(codes: Uint8Array): Uint32Array {
   const counts = new Uint32Array(256);
-  for (const code of codes) counts[code]!++;
+  for (let i = 0; i < codes.length; i++) counts[codes[i]!]!++;
   return counts;
+}
+
+export function countNonzero(values: Uint8Array | Uint16Array | Uint32Array | Float32Array): number {
+  let count = 0;
+  for (let i = 0; i < values.length; i++) count += +(values[i] !== 0);
+  return count;
 }

@@ -5,6 +5,7 @@ import { type BitReader, type BitWriter, invalidCode } from './bits.ts';
  * It only affects symbols rarer than 1 in 10,000, and its cost is negligible.
  */
 export const MAX_CODE_LENGTH = 15;
+const LENGTH_BITS = 4;
 
 /**
  * Returns the optimal code length for each symbol, at most `MAX_CODE_LENGTH`, or 0 for a symbol whose count is 0. Uses
@@ -43,12 +44,7 @@ export class HuffmanWriter {
   constructor(writer: BitWriter, counts: Uint32Array) {
     this.#writer = writer;
     this.#lengths = codeLengths(counts);
-    this.#codes = new Uint16Array(counts.length);
-    for (let length = 1, code = 0; length <= MAX_CODE_LENGTH; length++, code <<= 1) {
-      this.#lengths.forEach((each, symbol) => {
-        if (each === length) this.#codes[symbol] = code++;
-      });
-    }
+    this.#codes = canonicalCodes(this.#lengths);
     writeLengths(writer, this.#lengths);
   }
 
@@ -62,32 +58,40 @@ export class HuffmanWriter {
  */
 export class HuffmanReader {
   readonly #reader: BitReader;
-  /** The symbols, sorted by their codes. */
-  readonly #symbols: Uint16Array;
-  /** The number of codes of each length. */
-  readonly #ofLength = new Uint16Array(MAX_CODE_LENGTH + 1);
+  /** The length of the longest code. */
+  readonly #bits: number;
+  /** For each value of the next `#bits` bits: `symbol << LENGTH_BITS | length`, or 0 if no code starts that way. */
+  readonly #table: Int32Array;
 
   constructor(reader: BitReader, symbols: number) {
     this.#reader = reader;
     const lengths = readLengths(reader, symbols);
-    for (const length of lengths) if (length > 0) this.#ofLength[length]!++;
-    const taken = this.#ofLength.reduce((sum, count, length) => sum + count * 2 ** (MAX_CODE_LENGTH - length), 0);
-    if (taken > 2 ** MAX_CODE_LENGTH) throw invalidCode('has a Huffman table with too many codes');
-    const order = Array.from(lengths.keys()).filter((symbol) => lengths[symbol]! > 0);
-    this.#symbols = Uint16Array.from(order.sort((one, other) => lengths[one]! - lengths[other]! || one - other));
+    const taken = lengths.reduce((sum, length) => sum + (length > 0 ? 2 ** -length : 0), 0);
+    if (taken > 1) throw invalidCode('has a Huffman table with too many codes');
+    this.#bits = Math.max(1, ...lengths);
+    this.#table = new Int32Array(1 << this.#bits);
+    for (const [symbol, code] of canonicalCodes(lengths).entries()) {
+      const length = lengths[symbol]!;
+      const free = this.#bits - length;
+      if (length > 0) this.#table.fill((symbol << LENGTH_BITS) | length, code << free, (code + 1) << free);
+    }
   }
 
   read(): number {
-    // `above` is the code's offset from the first code of this length. `before` counts symbols with shorter codes.
-    for (let length = 1, above = 0, before = 0; length <= MAX_CODE_LENGTH; length++) {
-      above = 2 * above + this.#reader.read(1);
-      const count = this.#ofLength[length]!;
-      if (above < count) return this.#symbols[before + above]!;
-      above -= count;
-      before += count;
-    }
-    throw invalidCode('has a code that is not in its Huffman table');
+    const entry = this.#table[this.#reader.peek(this.#bits)]!;
+    if (entry === 0) throw invalidCode('has a code that is not in its Huffman table');
+    this.#reader.skip(entry & MAX_CODE_LENGTH);
+    return entry >> LENGTH_BITS;
   }
+}
+
+/** Numbers the symbols in order of their code lengths, and of themselves within each length. */
+function canonicalCodes(lengths: Uint8Array): Uint16Array {
+  const codes = new Uint16Array(lengths.length);
+  for (let length = 1, code = 0; length <= MAX_CODE_LENGTH; length++, code <<= 1) {
+    for (let symbol = 0; symbol < lengths.length; symbol++) if (lengths[symbol] === length) codes[symbol] = code++;
+  }
+  return codes;
 }
 
 /** Delta-codes the lengths, because neighboring symbols have similar frequencies. */

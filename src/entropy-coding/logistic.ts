@@ -1,7 +1,8 @@
 import { PROBABILITY_SCALE } from './range-coder.ts';
 
-/** Logarithms and log-odds are fixed-point integers, and this value represents one nat. */
-export const NAT = 256;
+/** Logarithms and log-odds are fixed-point integers, and `NAT` represents one nat. */
+export const NAT_BITS = 8;
+export const NAT = 2 ** NAT_BITS;
 
 /** Log-odds are clamped to this magnitude, at which a 16-bit probability saturates. */
 const MAX_LOG_ODDS = Math.ceil(NAT * 11.1);
@@ -17,10 +18,9 @@ const probabilities = Uint16Array.from({ length: 2 * MAX_LOG_ODDS + 1 }, (_, i) 
 
 /** Returns `NAT * ln(value)`, accurate to within 1, for an integer from 1 to 2^31 - 1. */
 export function logOf(value: number): number {
-  const octave = 31 - Math.clz32(value);
-  // Keep the leading one and the next ten bits.
-  const mantissa = octave > 10 ? value >>> (octave - 10) : value << (10 - octave);
-  return logOfOctave[octave]! + logOfMantissa[mantissa - MANTISSA]!;
+  const zeros = Math.clz32(value);
+  // The mantissa is the ten bits after the leading one.
+  return logOfOctave[31 - zeros]! + logOfMantissa[((value << zeros) >>> 21) & (MANTISSA - 1)]!;
 }
 
 /** The sigmoid function: converts log-odds to a probability from 1 to `PROBABILITY_SCALE - 1`. */

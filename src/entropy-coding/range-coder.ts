@@ -35,7 +35,7 @@ export class RangeEncoder implements BitCoder {
   #range = WORD - 1;
 
   code(bit: number, probability: number): number {
-    const ones = partOf(this.#range, probability);
+    const ones = partOf(this.#range, probability) >>> 0;
     if (bit === 1) {
       this.#range = ones;
     } else {
@@ -71,14 +71,14 @@ export class RangeEncoder implements BitCoder {
   /** Writes the leading bytes of the interval and rescales it. */
   #renormalize(): void {
     while (this.#range < MIN_RANGE) {
-      this.#push(Math.floor(this.#low / MIN_RANGE));
-      this.#low = (this.#low % MIN_RANGE) * 256;
+      this.#push(this.#low >>> 24);
+      this.#low = (this.#low << 8) >>> 0;
       this.#range *= 256;
     }
   }
 
   #carry(): void {
-    this.#low %= WORD;
+    this.#low >>>= 0;
     // The interval stays inside the initial one, so the carry never runs past the first byte.
     for (let i = this.#length - 1; ++this.#bytes[i]! > 255; i--);
   }
@@ -97,37 +97,36 @@ export class RangeEncoder implements BitCoder {
 export class RangeDecoder implements BitCoder {
   readonly #bytes: Uint8Array;
   #next = 4;
-  /** `#word` holds the four bytes before `#next`. `#offset` is its distance from the lower end of the interval. */
-  #word: number;
-  #offset: number;
-  #range = WORD - 1;
+  /**
+   * `#offset` is the distance of the four bytes before `#next` from the lower end of the interval. It and the range are
+   * unsigned, but are stored as signed 32-bit integers, which V8 does not box.
+   */
+  #offset = 0;
+  #range = -1;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
-    this.#word = [0, 1, 2, 3].reduce((word, i) => word * 256 + (bytes[i] ?? 0), 0);
-    this.#offset = this.#word;
-    if (this.#offset >= this.#range) throw invalidCode('starts with an invalid range coder state');
+    this.#offset = this.#word() | 0;
+    if (this.#offset === this.#range) throw invalidCode('starts with an invalid range coder state');
   }
 
   code(_bit: number, probability: number): number {
     const ones = partOf(this.#range, probability);
-    const bit = this.#offset < ones ? 1 : 0;
-    if (bit === 1) {
-      this.#range = ones;
-    } else {
-      this.#offset -= ones;
-      this.#range -= ones;
-    }
-    if (this.#range < MIN_RANGE) this.#refill();
+    const bit = +(this.#offset >>> 0 < ones >>> 0);
+    // A mask is faster than a branch, because most bits cannot be predicted.
+    const ifZero = bit - 1;
+    this.#offset = (this.#offset - (ones & ifZero)) | 0;
+    this.#range = (ones + ((this.#range - ones - ones) & ifZero)) | 0;
+    if (this.#range >>> 0 < MIN_RANGE) this.#refill();
     return bit;
   }
 
   codePlain(_value: number, bits: number): number {
     const part = this.#range >>> bits;
-    const value = Math.min((1 << bits) - 1, Math.floor(this.#offset / part));
-    this.#offset -= value * part;
-    this.#range = value + 1 === 1 << bits ? this.#range - value * part : part;
-    if (this.#range < MIN_RANGE) this.#refill();
+    const value = Math.min((1 << bits) - 1, Math.floor((this.#offset >>> 0) / part));
+    this.#offset = (this.#offset - value * part) | 0;
+    this.#range = (value + 1 === 1 << bits ? this.#range - value * part : part) | 0;
+    this.#refill();
     return value;
   }
 
@@ -135,26 +134,34 @@ export class RangeDecoder implements BitCoder {
   finish(): void {
     if (this.#bytes.length > this.#next) throw invalidCode('has trailing bytes');
     if (this.#bytes.at(-1) === 0) throw invalidCode('has a trailing zero byte');
-    if (shortestInInterval(this.#word - this.#offset, this.#range) !== this.#word) {
+    const word = this.#word();
+    if (shortestInInterval(word - (this.#offset >>> 0), this.#range >>> 0) !== word) {
       throw invalidCode('has a non-canonical ending');
     }
   }
 
+  /** Returns the four bytes before `#next`. */
+  #word(): number {
+    return [4, 3, 2, 1].reduce((word, back) => word * 256 + (this.#bytes[this.#next - back] ?? 0), 0);
+  }
+
   #refill(): void {
-    while (this.#range < MIN_RANGE) {
+    while (this.#range >>> 0 < MIN_RANGE) {
       const byte = this.#next < this.#bytes.length ? this.#bytes[this.#next]! : 0;
       this.#next++;
-      this.#word = (this.#word % MIN_RANGE) * 256 + byte;
-      this.#offset = this.#offset * 256 + byte;
-      this.#range *= 256;
+      this.#offset = (this.#offset << 8) | byte;
+      this.#range <<= 8;
     }
   }
 }
 
-/** Returns the width of the subinterval for a 1 bit. Since `range` is at least 2^24, neither subinterval is empty. */
+/**
+ * Returns the width of the subinterval for a 1 bit, `floor(range * probability / PROBABILITY_SCALE)`, as a signed 32-bit
+ * integer. Since `range` is at least 2^24, neither subinterval is empty.
+ */
 function partOf(range: number, probability: number): number {
-  // The product has at most 48 bits, so it is exact.
-  return Math.floor((range * probability) / PROBABILITY_SCALE);
+  const ofLowHalf = Math.imul(range & (PROBABILITY_SCALE - 1), probability) >>> PROBABILITY_BITS;
+  return (Math.imul(range >>> PROBABILITY_BITS, probability) + ofLowHalf) | 0;
 }
 
 /** Returns the number in [low, low + range) with the most trailing zero bytes, or the lowest such number. */

@@ -2,6 +2,7 @@ import { invalidCode } from '../../entropy-coding/bits.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
 import { productOf } from '../named/geometry.ts';
 import { Grid } from './grid.ts';
+import { forEachLine } from './line-progress.ts';
 import { NeighborContext } from './neighbor-context.ts';
 import { PositionModel } from './position-model.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
@@ -48,7 +49,7 @@ export function codeTensor(coder: BitCoder, codes: Uint8Array, context: TensorCo
   const neighborContext = new NeighborContext(rows, grid);
   const positions = density < ALL ? new PositionModel(rows, grid, neighborContext, densityOf(density)) : null;
   const values = new ValueModel(neighborContext, context.levels, negatives);
-  for (let column = 0; column < columns; column++) {
+  forEachLine(columns, rows, (column) => {
     neighborContext.clear();
     positions?.startColumn();
     values.startColumn();
@@ -58,5 +59,5 @@ export function codeTensor(coder: BitCoder, codes: Uint8Array, context: TensorCo
       codes[at] = values.code(coder, code, row);
       neighborContext.add(row, values.valueOf(codes[at]!));
     }
-  }
+  });
 }

@@ -21,10 +21,13 @@ export class Grid {
   /** Adds the stencil's weights, multiplied by `times`, to the neighbors of `row` that are inside the image. */
   spread(row: number, stencil: Stencil, times: number, into: Int32Array): void {
     const side = this.#side;
+    if (side === 0) return;
     const pixel = Math.floor(row / this.#channels);
     const column = pixel % side;
     const line = Math.floor(pixel / side);
-    for (const [right, down, weight] of stencil) {
+    for (let k = 0; k < stencil.length; k++) {
+      // Destructuring an array would take longer than the rest of this loop.
+      const { 0: right, 1: down, 2: weight } = stencil[k]!;
       const x = column + right;
       const y = line + down;
       if (x >= 0 && x < side && y >= 0 && y < side) {

@@ -3,6 +3,9 @@ import { HuffmanReader, HuffmanWriter } from '../../entropy-coding/huffman.ts';
 import { readSurvivors, survivorsOf, writeSurvivors } from './survivors.ts';
 import type { TensorCoder } from './tensor-coder.ts';
 
+/** The first class of gaps that is followed by raw bits. */
+const PLAIN_CLASS = 8;
+
 /**
  * Huffman-codes the gaps and codebook indices, as in Deep Compression (Han et al., ICLR 2016, section 4). Long gaps are
  * coded like Deflate distances: a symbol for the three leading bits, then the other bits raw. The paper uses 5-bit gaps
@@ -16,12 +19,12 @@ export const huffmanCoder: TensorCoder = {
     const writer = new BitWriter(codes.length >> 4);
     return writeSurvivors(writer, survivorsOf(codes), context, (gaps, entries) => {
       const counts = new Uint32Array(classesOf(entries, gaps.length));
-      for (const gap of gaps) counts[classOf(gap)]!++;
+      for (let i = 0; i < gaps.length; i++) counts[classOf(gaps[i]!)]!++;
       const code = new HuffmanWriter(writer, counts);
-      for (const gap of gaps) {
-        code.write(classOf(gap));
-        const bits = plainBits(classOf(gap));
-        writer.writeLong(gap % 2 ** bits, bits);
+      for (let i = 0; i < gaps.length; i++) {
+        const gapClass = classOf(gaps[i]!);
+        code.write(gapClass);
+        if (gapClass >= PLAIN_CLASS) writer.writeLong(gaps[i]! - leastOf(gapClass), plainBits(gapClass));
       }
     });
   },
@@ -32,7 +35,7 @@ export const huffmanCoder: TensorCoder = {
       const code = new HuffmanReader(reader, classesOf(entries, count));
       return (largest) => {
         const gapClass = code.read();
-        const gap = leastOf(gapClass) + reader.readLong(plainBits(gapClass));
+        const gap = gapClass < PLAIN_CLASS ? gapClass : leastOf(gapClass) + reader.readLong(plainBits(gapClass));
         if (gap > largest) throw invalidCode('has a position that is out of range');
         return gap;
       };
@@ -51,4 +54,4 @@ function classOf(gap: number): number {
 
 const plainBits = (gapClass: number) => Math.max(0, (gapClass >> 2) - 1);
 
-const leastOf = (gapClass: number) => (gapClass - 4 * plainBits(gapClass)) * 2 ** plainBits(gapClass);
+const leastOf = (gapClass: number) => (gapClass - 4 * plainBits(gapClass)) * (1 << plainBits(gapClass));

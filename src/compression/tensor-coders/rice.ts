@@ -15,7 +15,7 @@ export const riceCoder: TensorCoder = {
     const writer = new BitWriter(codes.length >> 4);
     return writeSurvivors(writer, survivorsOf(codes), context, (gaps, entries) => {
       const rice = new AdaptiveRice(entries, gaps.length);
-      for (const gap of gaps) writeRice(writer, gap, rice);
+      for (let k = 0; k < gaps.length; k++) writeRice(writer, gaps[k]!, rice);
     });
   },
 

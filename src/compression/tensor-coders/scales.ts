@@ -1,9 +1,10 @@
 import { AdaptiveBits } from '../../entropy-coding/adaptive-bits.ts';
 import { invalidCode } from '../../entropy-coding/bits.ts';
-import { NAT } from '../../entropy-coding/logistic.ts';
+import { NAT, NAT_BITS } from '../../entropy-coding/logistic.ts';
 import { type BitCoder, RangeDecoder, RangeEncoder } from '../../entropy-coding/range-coder.ts';
 import { Ratios } from '../../entropy-coding/ratios.ts';
 import { productOf } from '../named/geometry.ts';
+import { forEachLine } from './line-progress.ts';
 import type { TensorCoder, TensorContext } from './tensor-coder.ts';
 
 /** Header values for whether none, some or all of the entries are unpruned. */
@@ -54,45 +55,57 @@ function codeEntries(coder: BitCoder, codes: Uint8Array, { shape, levels }: Tens
   if (survival > EVERY) throw invalidCode('has an invalid sparsity flag');
   if (levels === 0) throw invalidCode('has unpruned weights but an empty codebook');
   const columns = shape.at(-1) ?? 1;
-  const scales = new Scales(codes.length / columns, columns);
-  const survivors = new AdaptiveBits(BUCKETS);
-  const values = new CodeTree(levels);
-  for (let row = 0, at = 0; row * columns < codes.length; row++) {
-    for (let column = 0; column < columns; column++, at++) {
-      const bucket = scales.bucket(row, column);
-      const survives = survival === EVERY || survivors.code(coder, codes[at]! > 0 ? 1 : 0, bucket) === 1;
-      codes[at] = survives ? values.code(coder, codes[at]!, bucket) : 0;
-      scales.add(row, column, survives ? 1 + Math.abs(2 * codes[at]! - levels - 1) : 0);
-    }
-  }
+  const model = new RowModel(columns, levels, survival === SOME);
+  forEachLine(codes.length / columns, columns, (row) => model.code(coder, codes, row * columns));
 }
 
-/** Tracks the magnitude of each row and column relative to the whole tensor. */
-class Scales {
-  readonly #rows: Ratios;
-  readonly #columns: Ratios;
+/** Codes one row after another, and tracks the magnitude of that row and of each column relative to the whole tensor. */
+class RowModel {
+  readonly #columns: number;
+  readonly #levels: number;
+  /** Null if nothing is pruned. */
+  readonly #survivors: AdaptiveBits | null;
+  readonly #values: CodeTree;
+  /** The ratio of each column, and then that of the current row. */
+  readonly #scales: Ratios;
   /** The sum of magnitudes and the number of entries seen so far. Both start at 1. */
   #sum = 1;
   #count = 1;
 
-  constructor(rows: number, columns: number) {
-    this.#rows = new Ratios(rows, PRIOR);
-    this.#columns = new Ratios(columns, PRIOR);
+  constructor(columns: number, levels: number, isPruned: boolean) {
+    this.#columns = columns;
+    this.#levels = levels;
+    this.#survivors = isPruned ? new AdaptiveBits(BUCKETS) : null;
+    this.#values = new CodeTree(levels);
+    this.#scales = new Ratios(columns + 1, PRIOR);
   }
 
-  bucket(row: number, column: number): number {
-    const nats = this.#rows.log(row) + this.#columns.log(column);
-    const bucket = BUCKETS / 2 + Math.floor((BUCKETS_PER_NAT * nats) / NAT + 0.5);
-    return Math.max(0, Math.min(BUCKETS - 1, bucket));
+  /** Codes the row that starts at the entry `first`. */
+  code(coder: BitCoder, codes: Uint8Array, first: number): void {
+    const survivors = this.#survivors;
+    const scales = this.#scales;
+    const columns = this.#columns;
+    scales.reset(columns);
+    for (let column = 0, at = first; column < columns; column++, at++) {
+      const bucket = bucketOf(scales.log(columns) + scales.log(column));
+      let relative = 0;
+      this.#count++;
+      if (survivors === null || survivors.code(coder, +(codes[at]! > 0), bucket) === 1) {
+        const code = this.#values.code(coder, codes[at]!, bucket);
+        codes[at] = code;
+        const size = 1 + Math.abs(2 * code - this.#levels - 1);
+        this.#sum += size;
+        relative = Math.floor((size * this.#count) / (this.#sum / ENTRY));
+      }
+      scales.add(columns, relative, ENTRY);
+      scales.add(column, relative, ENTRY);
+    }
   }
+}
 
-  add(row: number, column: number, size: number): void {
-    this.#sum += size;
-    this.#count++;
-    const relative = Math.floor((ENTRY * size * this.#count) / this.#sum);
-    this.#rows.add(row, relative, ENTRY);
-    this.#columns.add(column, relative, ENTRY);
-  }
+/** Rounds an expected log magnitude, in units of 1/`NAT` nats, to its bucket. */
+function bucketOf(log: number): number {
+  return Math.max(0, Math.min(BUCKETS - 1, BUCKETS / 2 + ((BUCKETS_PER_NAT * log + NAT / 2) >> NAT_BITS)));
 }
 
 /** Codes an unpruned weight's code bit by bit, most significant first, with separate counts for each scale bucket. */

@@ -1,4 +1,5 @@
 import { type BitReader, type BitWriter, invalidCode } from '../../entropy-coding/bits.ts';
+import { countNonzero, histogramOf } from '../../entropy-coding/entropy.ts';
 import { HuffmanReader, HuffmanWriter } from '../../entropy-coding/huffman.ts';
 import { productOf } from '../named/geometry.ts';
 import type { TensorContext } from './tensor-coder.ts';
@@ -12,12 +13,16 @@ export interface Survivors {
 }
 
 export function survivorsOf(codes: Uint8Array): Survivors {
-  const places = codes.filter((code) => code > 0).map((code) => code - 1);
+  const places = new Uint8Array(countNonzero(codes));
   const gaps = new Uint32Array(places.length);
-  for (let i = 0, k = 0, next = 0; i < codes.length; i++) {
-    if (codes[i] === 0) continue;
-    gaps[k++] = i - next;
-    next = i + 1;
+  // The loop has no branch, because the positions of zeros cannot be predicted.
+  for (let i = 0, k = 0, gap = 0; k < places.length; i++) {
+    const code = codes[i]!;
+    const kept = -code >> 31;
+    gaps[k] = gap;
+    places[k] = code - 1;
+    gap = (gap + 1) & ~kept;
+    k -= kept;
   }
   return { gaps, places };
 }
@@ -39,10 +44,8 @@ export function writeSurvivors(
   writer.writeLong(gaps.length, countBits(entries));
   if (gaps.length > 0 && gaps.length < entries) writeGaps(gaps, entries);
   if (gaps.length > 0 && context.levels > 1) {
-    const counts = new Uint32Array(context.levels);
-    for (const place of places) counts[place]!++;
-    const code = new HuffmanWriter(writer, counts);
-    for (const place of places) code.write(place);
+    const code = new HuffmanWriter(writer, histogramOf(places).subarray(0, context.levels));
+    for (let k = 0; k < places.length; k++) code.write(places[k]!);
   }
   return writer.finish();
 }
@@ -62,18 +65,21 @@ export function readSurvivors(
   const count = reader.readLong(countBits(entries));
   if (count > entries) throw invalidCode('has more unpruned weights than the tensor has entries');
   if (count > 0 && context.levels < 1) throw invalidCode('has unpruned weights but an empty codebook');
+  // The indices follow all of the gaps, so the positions are kept until then.
+  const positions = count < entries && context.levels > 1 ? new Uint32Array(count) : null;
   if (count === entries) {
     codes.fill(1);
   } else if (count > 0) {
     const readGap = gapReader(entries, count);
-    for (let left = count, next = 0; left > 0; left--) {
-      next += readGap(entries - next - left);
+    for (let k = 0, next = 0; k < count; k++) {
+      next += readGap(entries - next - (count - k));
+      if (positions !== null) positions[k] = next;
       codes[next++] = 1;
     }
   }
   if (count > 0 && context.levels > 1) {
     const code = new HuffmanReader(reader, context.levels);
-    for (let i = 0; i < entries; i++) if (codes[i] === 1) codes[i] = 1 + code.read();
+    for (let k = 0; k < count; k++) codes[positions === null ? k : positions[k]!] = 1 + code.read();
   }
   reader.finish();
   return codes;

@@ -1,6 +1,7 @@
 import { invalidCode } from '../../entropy-coding/bits.ts';
 import { lookUpRegistered } from '../../support/registered.ts';
 import { contextCoder } from './context.ts';
+import { contextWillLose } from './context-trial.ts';
 import { huffmanCoder } from './huffman.ts';
 import { riceCoder } from './rice.ts';
 import { scalesCoder } from './scales.ts';
@@ -28,7 +29,9 @@ export function shortestCode(
   context: TensorContext,
   coders = tensorCoders,
 ): { coder: TensorCoder; payload: Uint8Array } {
-  const suitable = coders.filter((coder) => coder.suits?.(codes, context) ?? true);
+  const isHopeless = coders.includes(contextCoder) && coders.includes(scalesCoder) && contextWillLose(codes, context);
+  const tried = isHopeless ? coders.filter((coder) => coder !== contextCoder) : coders;
+  const suitable = tried.filter((coder) => coder.suits?.(codes, context) ?? true);
   const written = suitable.map((coder) => ({ coder, payload: coder.encode(codes, context) }));
   return written.reduce((one, other) => (other.payload.length < one.payload.length ? other : one));
 }

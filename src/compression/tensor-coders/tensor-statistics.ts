@@ -68,6 +68,12 @@ function neighborAgreement(codes: Uint8Array, columns: number, side: number, lev
   const lower = new Uint32Array(MAX_LEVELS + 1);
   const higher = new Uint32Array(MAX_LEVELS + 1);
   let pairs = 0;
+  const addPair = (code: number, neighbor: number) => {
+    if (neighbor === 0) return;
+    lower[Math.min(code, neighbor)]!++;
+    higher[Math.max(code, neighbor)]!++;
+    pairs++;
+  };
   const rows = codes.length / columns;
   const channels = rows / (side * side);
   for (let row = 0, at = 0; row < rows; row++) {
@@ -76,12 +82,8 @@ function neighborAgreement(codes: Uint8Array, columns: number, side: number, lev
     for (let column = 0; column < columns; column++, at++) {
       const code = codes[at]!;
       if (code === 0) continue;
-      for (const neighbor of [codes[at + right], codes[at + down]]) {
-        if (neighbor === undefined || neighbor === 0) continue;
-        lower[Math.min(code, neighbor)]!++;
-        higher[Math.max(code, neighbor)]!++;
-        pairs++;
-      }
+      if (at + right < codes.length) addPair(code, codes[at + right]!);
+      if (at + down < codes.length) addPair(code, codes[at + down]!);
     }
   }
   let best = { negatives: levels >> 1, deviations: 0 };

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { codeTensor, contextCoder } from '../../../../src/compression/tensor-coders/context.ts';
+import { contextWillLose } from '../../../../src/compression/tensor-coders/context-trial.ts';
+import { scalesCoder } from '../../../../src/compression/tensor-coders/scales.ts';
 import { statisticsOf } from '../../../../src/compression/tensor-coders/tensor-statistics.ts';
 import { type BitCoder, PROBABILITY_SCALE } from '../../../../src/entropy-coding/range-coder.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
@@ -49,4 +51,15 @@ test('counts do not overflow with many columns', () => {
   expect(bytes.length).toBeLessThan(1.01 * entropyBytes(wide.codes));
   // Comparing by value would take most of the time.
   expect(Buffer.compare(contextCoder.decode(bytes, wide.context), wide.codes)).toBe(0);
+});
+
+test('a large tensor skips this coder only if it would lose', () => {
+  const { codes, context } = independentTensor(random, [1021, 260], 8, 1);
+  for (const spread of [0, 1]) {
+    // This coder models the density of each row more finely.
+    const densities = Array.from({ length: 1021 }, () => 0.1 * Math.exp(spread * random.normal()));
+    const pruned = codes.map((code, at) => (random.uniform() < densities[Math.floor(at / 260)]! ? code : 0));
+    const loses = contextCoder.encode(pruned, context).length > scalesCoder.encode(pruned, context).length;
+    expect([loses, contextWillLose(pruned, context)]).toEqual([spread === 0, spread === 0]);
+  }
 });
