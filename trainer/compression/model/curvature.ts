@@ -1,4 +1,5 @@
 import type { TensorSlot } from '../../../src/config/variable-layout.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { Compute } from '../../compute/compute.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import type { GetLayerInputs } from '../pruners/pruner.ts';
@@ -36,18 +37,24 @@ export async function roundingsOf(
     return { slot, inputs: sideOf(slot.size / columns), outputs: sideOf(columns) };
   });
   const gradient = new Float32Array(parameters.length);
-  for (const batch of minibatchesOf(samples)) {
+  const batches = minibatchesOf(samples);
+  using progress = countProgress('estimating the curvature', 'step', (batches.length + 1) * sides.length);
+  for (const batch of batches) {
     await model.gradient(parameters, batch, gradient);
     for (const { slot, inputs, outputs } of sides) {
       const own = gradient.subarray(slot.offset, slot.offset + slot.size);
       if (outputs instanceof SecondMoments) outputs.addRows(own);
       if (inputs instanceof SecondMoments && !takesLayerInputs(slot)) inputs.addColumns(own);
+      progress.advance();
     }
   }
-  for (const { slot, inputs } of sides) {
+  const roundings = new Map<TensorSlot, CompensatedRounding>();
+  for (const { slot, inputs, outputs } of sides) {
     if (inputs instanceof SecondMoments && takesLayerInputs(slot)) inputs.addRows((await layerInputs(slot)).values);
+    roundings.set(slot, new CompensatedRounding(inputs, outputs));
+    progress.advance();
   }
-  return new Map(sides.map(({ slot, inputs, outputs }) => [slot, new CompensatedRounding(inputs, outputs)]));
+  return roundings;
 }
 
 function takesLayerInputs({ name, shape }: TensorSlot): boolean {

@@ -1,4 +1,5 @@
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
+import type { TensorCoder } from '../../../src/compression/tensor-coders/tensor-coder.ts';
 import { codersNamed, shortestCode } from '../../../src/compression/tensor-coders/tensor-coders.ts';
 import type { Layout } from '../../../src/config/variable-layout.ts';
 import { sparseSignBits } from '../../../src/entropy-coding/entropy.ts';
@@ -16,7 +17,7 @@ export function tensorBytes(tensors: readonly StoredTensor[], { tensors: slots }
 }
 
 /** Returns the size of the tensor's codebook and data in a `.mur` file. */
-export function exactBytes(tensor: StoredTensor, shape: readonly number[], coders = codersNamed()): number {
+function exactBytes(tensor: StoredTensor, shape: readonly number[], coders: readonly TensorCoder[]): number {
   if (tensor instanceof Float32Array) return tensor.byteLength;
   const { codes, codebook } = tensor;
   return 2 * codebook.length + shortestCode(codes, { shape, levels: codebook.length }, coders).payload.length;

@@ -3,13 +3,13 @@ import { evenPruner } from '../../../src/compression/pruners/magnitude.ts';
 import { linearKMeans } from '../../../src/compression/quantizers/k-means.ts';
 import { nearest, toHalfCodebook } from '../../../src/compression/quantizers/quantizer.ts';
 import type { Layout } from '../../../src/config/variable-layout.ts';
-import { entropyBits, histogramOf } from '../../../src/entropy-coding/entropy.ts';
+import { countNonzero, entropyBits, histogramOf } from '../../../src/entropy-coding/entropy.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { Choice } from '../budgets/allocation.ts';
 import { budgetSearchOf } from '../budgets/budget-searches.ts';
 import type { CompensatedRounding } from '../quantizers/compensated-rounding.ts';
 import { quantizeUniform } from '../quantizers/even-steps.ts';
 import { type CurvatureSource, roundingsOf } from './curvature.ts';
-import { exactBytes } from './file-size.ts';
 
 /** Candidate fractions of a weight matrix's nonzero entries to keep, and candidate codebook sizes, largest first. */
 const KEPT_FRACTIONS = [1, 0.8, 0.65, 0.5, 0.4, 0.3, 0.2, 0.15, 0.1, 0.07, 0.05, 0.03];
@@ -29,6 +29,8 @@ const INITIAL_BOUND_FACTOR = 8;
  * Otherwise each tensor gets a single trial.
  */
 const MAX_EXHAUSTIVE_COST = 2 ** 34;
+/** The same bound for float weights. Their single trial has compensated rounding, which makes it as good a guide. */
+const MAX_EXHAUSTIVE_FLOAT_COST = 2 ** 31;
 /** The multiply-add budget of an open-ended search, and the bounds on its number of trials. */
 const SEARCH_BUDGET = 2 ** 41;
 const MIN_TRIALS = 32;
@@ -65,17 +67,20 @@ export async function shrink(tensors: readonly StoredTensor[], init: ShrinkInit)
   const loss = init.loss + ROUNDING;
   const trained = new Float32Array(layout.size);
   restoreTensors(tensors, layout, trained);
+  using trials = countProgress('compressing the model', 'trial');
   const accuracy = await accuracyOf(trained);
   const changed = trained.slice();
   const lossOf = async (others: readonly StoredTensor[]) => {
     restoreTensors(others, layout, changed);
-    return Math.max(0, accuracy - (await accuracyOf(changed)));
+    const after = await accuracyOf(changed);
+    trials.advance();
+    return Math.max(0, accuracy - after);
   };
-  const triesOnce = init.trialCost > MAX_EXHAUSTIVE_COST;
   const most = INITIAL_BOUND_FACTOR * loss;
   const whole = layout.tensors.filter(
     ({ role }, index) => ['kernel', 'embedding'].includes(role) && tensors[index] instanceof Float32Array,
   );
+  const triesOnce = init.trialCost > (whole.length > 0 ? MAX_EXHAUSTIVE_FLOAT_COST : MAX_EXHAUSTIVE_COST);
   const roundings = await roundingsOf(whole, trained, init);
   const tried: Candidate[][] = [];
   for (const [index, slot] of layout.tensors.entries()) {
@@ -84,9 +89,8 @@ export async function shrink(tensors: readonly StoredTensor[], init: ShrinkInit)
     const shares = slot.role === 'kernel' && !rounding ? KEPT_FRACTIONS : [1];
     const measured = (smaller: CodedTensor) => lossOf(tensors.with(index, smaller));
     const lossWith = triesOnce ? await estimate(values, rounding, measured) : measured;
-    const bytesOf = triesOnce ? estimatedBytes : (tensor: StoredTensor) => exactBytes(tensor, slot.shape);
     const allowed = triesOnce ? most : loss;
-    const choices = await choicesOf(tensors[index]!, { values, shares, rounding, allowed, lossWith, bytesOf });
+    const choices = await choicesOf(tensors[index]!, { values, shares, rounding, allowed, lossWith });
     tried.push(triesOnce ? choices : withLossFloor(choices, values, loss));
   }
   const stored = (places: readonly number[]) =>
@@ -114,8 +118,9 @@ async function estimate(values: Float32Array, rounding: Trial['rounding'], measu
 }
 
 function squaredError(values: Float32Array, { codes, codebook }: CodedTensor): number {
+  const levels = Float32Array.of(0, ...codebook);
   let sum = 0;
-  for (let i = 0; i < values.length; i++) sum += (values[i]! - (codes[i] === 0 ? 0 : codebook[codes[i]! - 1]!)) ** 2;
+  for (let i = 0; i < values.length; i++) sum += (values[i]! - levels[codes[i]!]!) ** 2;
   return sum;
 }
 
@@ -126,15 +131,15 @@ interface Trial {
   readonly rounding: CompensatedRounding | undefined;
   readonly allowed: number;
   readonly lossWith: LossWith;
-  readonly bytesOf: (tensor: StoredTensor) => number;
 }
 
 /** Returns the original tensor, followed by the smaller candidates whose accuracy drop is within the limit. */
 async function choicesOf(
   tensor: StoredTensor,
-  { values, shares, rounding, allowed, lossWith, bytesOf }: Trial,
+  { values, shares, rounding, allowed, lossWith }: Trial,
 ): Promise<Candidate[]> {
-  const choices: Candidate[] = [{ tensor, bytes: bytesOf(tensor), loss: 0 }];
+  const choices: Candidate[] = [{ tensor, bytes: estimatedBytes(tensor), loss: 0 }];
+  using progress = countProgress('quantizing a tensor', 'candidate');
   for (const share of shares) {
     const before = choices.length;
     const kept = pruneByMagnitude(values, share);
@@ -143,7 +148,8 @@ async function choicesOf(
     if (length === 0) break;
     for (const fineness of rounding ? STEPS : LEVELS) {
       const smaller = rounding ? quantizeUniform(kept, fineness * length) : quantizeKMeans(kept, fineness);
-      const bytes = bytesOf(smaller);
+      const bytes = estimatedBytes(smaller);
+      progress.advance();
       if (bytes >= choices[0]!.bytes) continue;
       isAnySmaller = true;
       const loss = await lossWith(smaller);
@@ -159,15 +165,11 @@ async function choicesOf(
   return choices;
 }
 
+/** Pruned entries do not count. */
 function rootMeanSquare(values: Float32Array): number {
   let sum = 0;
-  let count = 0;
-  for (const value of values) {
-    if (value === 0) continue;
-    sum += value ** 2;
-    count++;
-  }
-  return count === 0 ? 0 : Math.sqrt(sum / count);
+  for (let i = 0; i < values.length; i++) sum += values[i]! ** 2;
+  return Math.sqrt(sum / Math.max(1, countNonzero(values)));
 }
 
 /**
@@ -183,15 +185,18 @@ function withLossFloor(choices: readonly Candidate[], values: Float32Array, allo
 /** Magnitude pruning: keeps the largest `share` of the nonzero entries and zeroes the rest. */
 function pruneByMagnitude(values: Float32Array, share: number): Float32Array {
   if (share === 1) return values;
-  const density = (share * values.reduce((count, value) => count + (value === 0 ? 0 : 1), 0)) / values.length;
+  const density = (share * countNonzero(values)) / values.length;
   const [threshold] = evenPruner.thresholds([values], density);
   return values.map((value) => (Math.abs(value) < threshold! ? 0 : value));
 }
 
 function quantizeKMeans(values: Float32Array, levels: number): CodedTensor {
-  const kept = values.filter((value) => value !== 0);
+  const kept = new Float32Array(countNonzero(values));
+  for (let i = 0, k = 0; i < values.length; i++) if (values[i] !== 0) kept[k++] = values[i]!;
   const codebook = kept.length === 0 ? kept : toHalfCodebook(linearKMeans.codebook(kept, levels));
-  return { codes: Uint8Array.from(values, (value) => (value === 0 ? 0 : 1 + nearest(codebook, value))), codebook };
+  const codes = new Uint8Array(values.length);
+  for (let i = 0; i < codes.length; i++) if (values[i] !== 0) codes[i] = 1 + nearest(codebook, values[i]!);
+  return { codes, codebook };
 }
 
 /** Estimates the size from the entropy. The coders come close to it, but running them takes ten times as long. */

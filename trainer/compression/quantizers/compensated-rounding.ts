@@ -1,21 +1,11 @@
+import { matmul, transpose } from '../../../src/kernels/matrices.ts';
+import { withWorkspace } from '../../../src/kernels/workspace.ts';
+import { countProgress } from '../../../src/support/progress.ts';
+import { type Band, planRounding, TILE } from './rounding-plan.ts';
 import type { SecondMoments } from './second-moments.ts';
-
-/** Added to the diagonal as a fraction of its mean, so that rarely active inputs do not absorb all of the error. */
-const DAMPING = 0.1;
 
 /** Quantizes the weight at index `place`, given its error-compensated value. */
 export type Round = (value: number, place: number) => number;
-
-/** The rounding order and error propagation for either the rows or the columns of a weight matrix. */
-interface RoundingPlan {
-  /** The row or column indices. They are rounded from last to first. */
-  readonly order: Uint32Array;
-  /**
-   * For each position in `order`, the fraction of its error passed to each earlier position. Null if errors are not
-   * propagated.
-   */
-  readonly shares: Float64Array | null;
-}
 
 /**
  * Rounds a weight matrix while minimizing the change in loss. Each rounding error is compensated by adjusting the
@@ -23,8 +13,8 @@ interface RoundingPlan {
  * (Tseng, Sun and De Sa, Model-Preserving Adaptive Rounding, 2025).
  */
 export class CompensatedRounding {
-  readonly #rows: RoundingPlan;
-  readonly #columns: RoundingPlan;
+  readonly #rows: readonly Band[];
+  readonly #columns: readonly Band[];
 
   /** Each argument holds the second moments of one dimension, or only the dimension's size if they are unavailable. */
   constructor(inputs: SecondMoments | number, outputs: SecondMoments | number) {
@@ -34,72 +24,69 @@ export class CompensatedRounding {
 
   /** Rounds `kernel` in place, calling `round` once per entry. */
   round(kernel: Float32Array, round: Round): void {
-    const { order, shares } = this.#rows;
-    const width = this.#columns.order.length;
-    const wanted = Float64Array.from(kernel);
-    const errors = new Float64Array(width);
-    for (let turn = order.length - 1; turn >= 0; turn--) {
-      const from = order[turn]! * width;
-      const rounded = this.#roundRow(wanted, from, round);
-      for (let i = 0; i < width; i++) errors[i] = kernel[from + i]! - rounded[i]!;
-      kernel.set(rounded, from);
-      for (let other = 0; shares !== null && other < turn; other++) {
-        const share = shares[turn * order.length + other]!;
-        const to = order[other]! * width;
-        for (let i = 0; i < width; i++) wanted[to + i]! += share * errors[i]!;
+    using progress = countProgress('rounding the weights', 'weight', kernel.length);
+    const [height, width] = [sizeOf(this.#rows), sizeOf(this.#columns)];
+    // For each band of columns, a row per row of the kernel: how far the rounded weights are from the original ones.
+    const rowErrors = this.#columns.map(() => new Float32Array(height * TILE));
+    // For the current band of rows, a row per column: how far they are from the weights that the earlier rows want.
+    const columnErrors = new Float32Array(width * TILE);
+    for (const rows of this.#rows) {
+      for (const [index, columns] of this.#columns.entries()) {
+        const errors = { ofRows: rowErrors[index]!, ofColumns: columnErrors };
+        withWorkspace(() => roundTile({ kernel, width, rows, columns }, errors, round));
       }
+      progress.advance(rows.indices.length * width);
     }
-  }
-
-  #roundRow(wanted: Float64Array, from: number, round: Round): Float64Array {
-    const { order, shares } = this.#columns;
-    const { length } = order;
-    const rounded = new Float64Array(length);
-    const taken = new Float64Array(length);
-    for (let turn = length - 1; turn >= 0; turn--) {
-      const place = from + order[turn]!;
-      const value = round(wanted[place]! + taken[turn]!, place);
-      rounded[place - from] = value;
-      if (shares === null) continue;
-      const error = wanted[place]! - value;
-      for (let other = 0; other < turn; other++) taken[other]! += shares[turn * length + other]! * error;
-    }
-    return rounded;
   }
 }
 
-/**
- * Computes a pivoted LDL' factorization of the moments, in which L holds the error propagation coefficients. The error
- * of the last weight rounded cannot be compensated, so each step picks the smallest remaining pivot to put the least
- * important weight last.
- */
-function planRounding(moments: SecondMoments | number): RoundingPlan {
-  if (typeof moments === 'number') return { order: new Uint32Array(moments).map((_, i) => i), shares: null };
-  const { size, sums } = moments;
-  const order = new Uint32Array(size).map((_, i) => i);
-  const squares = Float64Array.from(order, (i) => sums[i * size + i]!);
-  const damping = (DAMPING * squares.reduce((sum, square) => sum + square, 0)) / size || 1;
-  const pivots = squares.map((square) => square + damping);
-  const shares = new Float64Array(size ** 2);
-  for (let turn = 0; turn < size; turn++) {
-    let least = turn;
-    for (let i = turn; i < size; i++) if (pivots[i]! < pivots[least]!) least = i;
-    swap(order, turn, least);
-    swap(pivots, turn, least);
-    for (let k = 0; k < turn; k++) swap(shares, turn * size + k, least * size + k);
-    const own = shares.subarray(turn * size, turn * size + turn).map((share, k) => share * pivots[k]!);
-    for (let i = turn + 1; i < size; i++) {
-      let sum = sums[Math.max(order[i]!, order[turn]!) * size + Math.min(order[i]!, order[turn]!)]!;
-      for (let k = 0; k < turn; k++) sum -= shares[i * size + k]! * own[k]!;
-      shares[i * size + turn] = sum / pivots[turn]!;
-      pivots[i]! -= sum ** 2 / pivots[turn]!;
-    }
-  }
-  return { order, shares };
+interface Tile {
+  readonly kernel: Float32Array;
+  /** The number of columns of the kernel. */
+  readonly width: number;
+  readonly rows: Band;
+  readonly columns: Band;
 }
 
-function swap(values: Uint32Array | Float64Array, one: number, other: number): void {
-  const held = values[one]!;
-  values[one] = values[other]!;
-  values[other] = held;
+/** Rounds a tile, given the errors of the tiles above it and to its left, and appends its own errors to those. */
+function roundTile(
+  { kernel, width, rows, columns }: Tile,
+  { ofRows, ofColumns }: { readonly ofRows: Float32Array; readonly ofColumns: Float32Array },
+  round: Round,
+): void {
+  const fromRows = inherited(rows, ofRows);
+  const fromColumns = inherited(columns, ofColumns);
+  for (let row = 0; row < rows.indices.length; row++) {
+    for (let column = 0; column < columns.indices.length; column++) {
+      const place = rows.indices[row]! * width + columns.indices[column]!;
+      const wanted = kernel[place]! + fromRows[row * TILE + column]! + withinBand(rows, ofRows, row, column);
+      const taken = fromColumns[column * TILE + row]! + withinBand(columns, ofColumns, column, row);
+      const value = round(wanted + taken, place);
+      ofRows[(rows.first + row) * TILE + column] = kernel[place]! - value;
+      ofColumns[(columns.first + column) * TILE + row] = wanted - value;
+      kernel[place] = value;
+    }
+  }
+}
+
+const NO_ERRORS = new Float32Array(TILE * TILE);
+
+/** Returns what a tile takes over from the earlier bands of one dimension, with a row for each index of this band. */
+function inherited({ first, shares }: Band, errors: Float32Array): Float32Array {
+  if (shares === null || first === 0) return NO_ERRORS;
+  const earlier = (values: Float32Array) => ({ values: values.subarray(0, first * TILE), rows: first, columns: TILE });
+  return matmul(transpose(earlier(shares)), earlier(errors)).values;
+}
+
+/** Returns what one entry takes over from the earlier indices of its own band. */
+function withinBand({ first, shares }: Band, errors: Float32Array, along: number, across: number): number {
+  if (shares === null) return 0;
+  let sum = 0;
+  for (let at = first * TILE; at < (first + along) * TILE; at += TILE)
+    sum += shares[at + along]! * errors[at + across]!;
+  return sum;
+}
+
+function sizeOf(bands: readonly Band[]): number {
+  return bands.reduce((size, { indices }) => size + indices.length, 0);
 }

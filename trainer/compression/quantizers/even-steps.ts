@@ -1,4 +1,5 @@
 import type { CodedTensor } from '../../../src/compression/coded-tensor.ts';
+import { histogramOf } from '../../../src/entropy-coding/entropy.ts';
 import type { CompensatedRounding } from './compensated-rounding.ts';
 
 /** The number of quantization levels on each side of zero. */
@@ -15,21 +16,21 @@ const STEP_BITS = 4;
 export function quantizeUniform(kernel: Float32Array, length: number, compensated?: CompensatedRounding): CodedTensor {
   const grain = 2 ** (Math.floor(Math.log2(length)) - STEP_BITS + 1);
   const step = grain * Math.round(length / grain);
-  const multiples = new Int8Array(kernel.length);
+  // The multiples are shifted by `MAX_MULTIPLE` at first, and then replaced by their codes.
+  const codes = new Uint8Array(kernel.length);
   const round = (value: number, place: number) => {
     // Pruned weights stay zero.
-    const multiple =
-      kernel[place] === 0 ? 0 : Math.max(-MAX_MULTIPLE, Math.min(MAX_MULTIPLE, Math.round(value / step)));
-    multiples[place] = multiple;
+    const nearest = kernel[place] === 0 ? 0 : Math.floor(value / step + 0.5);
+    const multiple = Math.max(-MAX_MULTIPLE, Math.min(MAX_MULTIPLE, nearest)) | 0;
+    codes[place] = MAX_MULTIPLE + multiple;
     return multiple * step;
   };
   if (compensated) compensated.round(kernel.slice(), round);
   else for (let i = 0; i < kernel.length; i++) round(kernel[i]!, i);
-  const used = [...new Set(multiples)].filter((multiple) => multiple !== 0).sort((one, other) => one - other);
-  const codeOf = new Uint8Array(2 * MAX_MULTIPLE + 1);
-  for (const [place, multiple] of used.entries()) codeOf[MAX_MULTIPLE + multiple] = 1 + place;
-  return {
-    codes: Uint8Array.from(multiples, (multiple) => codeOf[MAX_MULTIPLE + multiple]!),
-    codebook: Float32Array.from(used, (multiple) => multiple * step),
-  };
+  const counts = histogramOf(codes);
+  const used = [...counts.keys()].filter((shifted) => shifted !== MAX_MULTIPLE && counts[shifted]! > 0);
+  const codeOf = new Uint8Array(counts.length);
+  for (const [place, shifted] of used.entries()) codeOf[shifted] = 1 + place;
+  for (let i = 0; i < codes.length; i++) codes[i] = codeOf[codes[i]!]!;
+  return { codes, codebook: Float32Array.from(used, (shifted) => (shifted - MAX_MULTIPLE) * step) };
 }

@@ -39,6 +39,22 @@ test('compensating both inputs and outputs beats compensating either alone', () 
   expect(errorOf(new CompensatedRounding(same, same))).toBeLessThan(0.3 * Math.min(...either));
 });
 
+test('errors are compensated across tiles, also partial ones', () => {
+  const [inputs, outputs] = [50, 37];
+  const [rows, columns] = [inputs, outputs].map((side) =>
+    new SecondMoments(side).addRows(new Float32Array(side).fill(1)),
+  );
+  const kernel = new Float32Array(inputs * outputs).fill(0.3);
+  const places: number[] = [];
+  new CompensatedRounding(rows!, columns!).round(kernel, (value, place) => {
+    places.push(place);
+    return Math.round(value);
+  });
+  expect(places.sort((a, b) => a - b)).toEqual([...kernel.keys()]);
+  // Only the sum matters here. Plain rounding would be off by 555.
+  expect(Math.abs(kernel.reduce((sum, value) => sum + value - 0.3, 0))).toBeLessThan(1);
+});
+
 test('a layer with correlated inputs keeps nearly the same outputs', () => {
   const inputs = 24;
   const outputs = 16;
