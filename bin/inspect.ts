@@ -14,13 +14,17 @@ export const inspectCommand = new Command('inspect')
   .argument('<file.mur>', 'model file')
   .option('--json', 'print the table as JSON')
   .action(async (file: string, flags: { json?: boolean }) => {
-    const inspection = (await isNamedModelFile(file))
-      ? await inspectNamed(parse(file).name, await openNamedModelFile(file))
-      : inspect(await openContainer(file));
+    const inspection = await inspectFile(file);
     process.stdout.write(
       flags.json ? `${JSON.stringify(inspection)}\n` : `${linesOf(inspection).map(printable).join('\n')}\n`,
     );
   });
+
+async function inspectFile(path: string): Promise<Inspection> {
+  if (!(await isNamedModelFile(path))) return inspect(await openContainer(path));
+  using file = await openNamedModelFile(path);
+  return await inspectNamed(parse(path).name, file);
+}
 
 function linesOf({ model, fingerprint, parameters, density, bytes, ratio, tensors }: Inspection): string[] {
   const rows = tensors.map((tensor) => [

@@ -1,11 +1,12 @@
 import { resolve } from 'node:path';
-import { ByteStream } from '../../src/formats/mur/byte-stream.ts';
 import { type FloatType, isFloatType, toFloats } from '../../src/formats/mur/named/floats.ts';
-import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
-import type { StoredBlock } from '../../src/formats/mur/named/named-file.ts';
+import { ELEMENT_BYTES, entriesOf, type IntegerGrid } from '../../src/formats/mur/named/header.ts';
+import type { UnreadBlock } from '../../src/formats/mur/named/named-file.ts';
 import { asBytes } from '../../src/support/bytes.ts';
 import { configError } from '../../src/support/errors.ts';
-import { openNamedModelFile, writeNamedModelFile } from '../../src/system/named-model-file.ts';
+import { countProgress } from '../../src/support/progress.ts';
+import { type NamedModelFile, openNamedModelFile, writeNamedModelFile } from '../../src/system/named-model-file.ts';
+import { yieldWhenDue } from '../../src/system/yield-when-due.ts';
 import { shapeText } from '../sidecar/model-layout.ts';
 import { type LoopTensor, listTensors, sizeOf, type WeightSource } from './loop-tensors.ts';
 import type { StoredTensor } from './optimizer-state.ts';
@@ -42,10 +43,13 @@ export async function writeTensors(
     outputAxis,
     grid: grids.get(name),
   }));
-  async function* elements(): AsyncGenerator<Uint8Array> {
-    for (const tensor of all) yield asBytes(await tensor.read());
-  }
-  await writeNamedModelFile(path, { fingerprint: run.fingerprint, tensors }, new ByteStream(elements()), isOwn);
+  let unread: Uint8Array = new Uint8Array(0);
+  const readElements = async (into: Uint8Array, index: number) => {
+    if (unread.length === 0) unread = asBytes(await all[index]!.read());
+    into.set(unread.subarray(0, into.length));
+    unread = unread.subarray(into.length);
+  };
+  await writeNamedModelFile(path, { fingerprint: run.fingerprint, tensors }, readElements, isOwn);
 }
 
 /**
@@ -56,7 +60,7 @@ export async function writeTensors(
  */
 export async function loadWeights(source: WeightSource, path: string): Promise<void> {
   const own = new Map(listTensors(source).map((tensor) => [tensor.name, tensor]));
-  const file = await openNamedModelFile(path);
+  using file = await openNamedModelFile(path);
   const stored = new Map(file.tensors.map((tensor) => [tensor.name, tensor]));
   for (const name of new Set([...own.keys(), ...stored.keys()])) {
     const [ours, theirs] = [own, stored].map((side) => (side.has(name) ? shapeText(side.get(name)!.shape) : 'missing'));
@@ -65,31 +69,42 @@ export async function loadWeights(source: WeightSource, path: string): Promise<v
     const hint = 'build the model as it was when it was saved';
     throw configError('model', `${problem} in ${path}`, hint);
   }
-  // Only the end of a file shows that all of it is sound, and a large model would not fit in memory twice.
-  for await (const _block of file.blocks());
-  await using blocks = file.blocks();
-  for (const { name, dtype } of file.tensors) {
-    await own.get(name)!.write((values) => fill(values, blocks, dtype as FloatType));
-  }
+  for await (const { name, fill } of tensorsIn(file)) await own.get(name)!.write(fill);
 }
 
 /** Reads all that `writeTensors` has written. Throws FILE_INVALID. */
 export async function readTensors(path: string): Promise<StoredTensor[]> {
-  const file = await openNamedModelFile(path);
-  await using blocks = file.blocks();
+  using file = await openNamedModelFile(path);
   const tensors: StoredTensor[] = [];
-  for (const { name, shape, dtype } of file.tensors) {
+  for await (const { name, shape, fill } of tensorsIn(file)) {
     const values = new Float32Array(sizeOf({ shape }));
-    await fill(values, blocks, dtype as FloatType);
+    await fill(values);
     tensors.push({ name, shape, read: async () => values });
   }
   return tensors;
 }
 
-async function fill(values: Float32Array, blocks: AsyncGenerator<StoredBlock>, dtype: FloatType): Promise<void> {
-  for (let at = 0; at < values.length;) {
-    const block = toFloats((await blocks.next()).value!.bytes, dtype);
-    values.set(block, at);
-    at += block.length;
+/** Checks the whole file, and then yields each tensor with a function that reads its values. */
+async function* tensorsIn(file: NamedModelFile) {
+  const blocks = Map.groupBy(await file.check(), ({ tensor }) => tensor);
+  using progress = countProgress('loading the model', 'parameter', entriesOf(file));
+  for (const [index, { name, shape, dtype }] of file.tensors.entries()) {
+    const fill = async (values: Float32Array) => {
+      let at = 0;
+      for (const block of blocks.get(index) ?? []) {
+        const count = block.byteLength / ELEMENT_BYTES[dtype];
+        await readFloats(block, dtype as FloatType, values.subarray(at, at + count));
+        at += count;
+        progress.advance(count);
+        await yieldWhenDue();
+      }
+    };
+    yield { name, shape, fill };
   }
+}
+
+async function readFloats(block: UnreadBlock, dtype: FloatType, into: Float32Array): Promise<void> {
+  const elements = dtype === 'F32' ? asBytes(into) : new Uint8Array(block.byteLength);
+  await block.readInto(elements);
+  if (dtype !== 'F32') into.set(toFloats(elements, dtype));
 }

@@ -32,3 +32,12 @@ export function entriesOfBytes(bytes: Uint8Array): ArrayBuffer | null {
   if (endianness() === 'BE') Buffer.from(buffer).swap32();
   return buffer;
 }
+
+/** Returns a function that lends a buffer of any length, which is valid until its next call. */
+export function reusedBuffer(): (length: number) => Uint8Array {
+  let bytes = new Uint8Array(0);
+  return (length) => {
+    if (length > bytes.length) bytes = new Uint8Array(length);
+    return bytes.subarray(0, length);
+  };
+}

@@ -1,21 +1,39 @@
-import { createReadStream } from 'node:fs';
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { ByteStream } from '../formats/mur/byte-stream.ts';
-import { CHECKSUM_BYTES, invalidContainer, invalidFile, MAGIC, VERSION_WITH_NAMES } from '../formats/mur/format.ts';
+import { crc32 } from 'node:zlib';
+import { FileCursor, type ReadAt } from '../formats/mur/file-cursor.ts';
+import { invalidFile, unreadableFile } from '../formats/mur/file-errors.ts';
+import { CHECKSUM_BYTES, invalidContainer, MAGIC, truncated, VERSION_WITH_NAMES } from '../formats/mur/format.ts';
 import type { NamedHeader } from '../formats/mur/named/header.ts';
-import { encodeNamedFile, readBlocks, readNamedHeader, type StoredBlock } from '../formats/mur/named/named-file.ts';
-import { isFailure, MurmurError } from '../support/errors.ts';
-import { nodeDisk } from './disk.ts';
+import {
+  checkBlocks,
+  encodeNamedFile,
+  type ReadElements,
+  readBlocks,
+  readNamedHeader,
+  type StoredBlock,
+  type UnreadBlock,
+} from '../formats/mur/named/named-file.ts';
+import { versionOf } from '../formats/mur/signature.ts';
+import { isFailure } from '../support/errors.ts';
+import { countProgress } from '../support/progress.ts';
 import { saveFiles } from './save-files.ts';
+import { yieldWhenDue } from './yield-when-due.ts';
 
 const SIGNATURE = Uint8Array.of(...MAGIC, VERSION_WITH_NAMES);
-const READ_BYTES = 2 ** 20;
+/** The checksum is computed in pieces that stay in the processor's cache. */
+const READ_BYTES = 2 ** 18;
 
-/** A `.mur` file that an own loop has saved, and whose checksum is correct. */
-export interface NamedModelFile extends NamedHeader {
+/**
+ * A `.mur` file that an own loop has saved, and whose checksum is correct. It stays open, so a later save to the same
+ * path does not affect it. The methods throw FILE_INVALID.
+ */
+export interface NamedModelFile extends NamedHeader, Disposable {
   readonly bytes: number;
-  /** Decodes the file from its start. Throws FILE_INVALID. */
+  /** Decodes the file from its start, one block at a time. */
   blocks(): AsyncGenerator<StoredBlock>;
+  /** Checks that all blocks are sound, so that a model is never loaded in part, and returns them in order. */
+  check(): Promise<UnreadBlock[]>;
 }
 
 /** Returns false for any other file, and for one that cannot be read. */
@@ -29,44 +47,51 @@ export async function isNamedModelFile(path: string): Promise<boolean> {
   }
 }
 
-/** Checks the whole file first, so that a damaged one never loads in part. Throws FILE_INVALID. */
+/** Verifies the checksum first. Throws FILE_INVALID. */
 export async function openNamedModelFile(path: string): Promise<NamedModelFile> {
-  const size = (await nodeDisk.open(path).catch(() => null))?.size;
-  if (size === undefined || !(await isNamedModelFile(path))) {
-    const problem = size === undefined ? 'cannot be read' : 'was not written by swarm.save';
-    const hint = 'pass the path of a .mur file that your own training loop has saved';
-    throw new MurmurError({ code: 'FILE_INVALID', file: path, field: 'file', problem, hint });
-  }
-  const openStream = () => new ByteStream(createReadStream(path, { highWaterMark: READ_BYTES }));
-  const named = (error: unknown) => (isFailure(error) ? invalidFile(path, error) : error);
-  const first = openStream();
+  let isIntact = false;
+  const explained = (error: unknown) =>
+    isFailure(error) ? invalidFile(path, error, isIntact) : unreadableFile(path, error);
+  using cleanup = new DisposableStack();
   try {
-    await first.take(SIGNATURE.length);
-    const header = await readNamedHeader(first);
-    const [start, end] = [first.taken, size - CHECKSUM_BYTES];
-    while (first.taken < end) await first.take(Math.min(READ_BYTES, end - first.taken));
-    const { crc } = first;
-    if (Buffer.from(await first.take(CHECKSUM_BYTES)).readUInt32BE() !== crc) {
-      throw invalidContainer('checksum', 'does not match the contents');
-    }
-    async function* blocks(): AsyncGenerator<StoredBlock> {
-      const stream = openStream();
+    const descriptor = cleanup.adopt(openSync(path, 'r'), closeSync);
+    const bytes = fstatSync(descriptor).size;
+    const readAt: ReadAt = (into, position) => {
       try {
-        await stream.take(start);
-        yield* readBlocks(stream, header);
-        await stream.take(CHECKSUM_BYTES);
-        await stream.end();
+        readFully(descriptor, into, position);
       } catch (error) {
-        throw named(error);
-      } finally {
-        await stream.close();
+        throw isFailure(error) ? invalidFile(path, error, false) : unreadableFile(path, error);
+      }
+    };
+    versionOf(path, new FileCursor(readAt, 0, bytes).take(Math.min(bytes, SIGNATURE.length)), 'own-loop');
+    await requireChecksum(new FileCursor(readAt, 0, bytes));
+    isIntact = true;
+    const body = new FileCursor(readAt, SIGNATURE.length, bytes - CHECKSUM_BYTES);
+    const header = await readNamedHeader(body);
+    async function* paced<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
+      try {
+        for await (const item of items) {
+          yield item;
+          await yieldWhenDue();
+        }
+      } catch (error) {
+        throw explained(error);
       }
     }
-    return { ...header, bytes: size, blocks };
+    const owned = cleanup.move();
+    return {
+      ...header,
+      bytes,
+      blocks: () => paced(readBlocks(body.clone(), header)),
+      async check() {
+        const blocks: UnreadBlock[] = [];
+        for await (const block of paced(checkBlocks(body.clone(), header))) blocks.push(block);
+        return blocks;
+      },
+      [Symbol.dispose]: () => owned.dispose(),
+    };
   } catch (error) {
-    throw named(error);
-  } finally {
-    await first.close();
+    throw explained(error);
   }
 }
 
@@ -78,8 +103,33 @@ export async function openNamedModelFile(path: string): Promise<NamedModelFile> 
 export async function writeNamedModelFile(
   path: string,
   header: NamedHeader,
-  elements: ByteStream,
+  readElements: ReadElements,
   isOwn: boolean,
 ): Promise<void> {
-  await saveFiles([[path, encodeNamedFile(header, elements)]], { field: 'path', isOwn });
+  await saveFiles([[path, encodeNamedFile(header, readElements)]], { field: 'path', isOwn });
+}
+
+/** Fills `into` from a file, or from a pipe if `position` is null. Throws MESSAGE_INVALID if the data ends first. */
+export function readFully(descriptor: number, into: Uint8Array, position: number | null): void {
+  for (let at = 0; at < into.length;) {
+    const read = readSync(descriptor, into, at, into.length - at, position === null ? null : position + at);
+    if (read === 0) throw truncated((position ?? 0) + at);
+    at += read;
+  }
+}
+
+async function requireChecksum(file: FileCursor): Promise<void> {
+  using progress = countProgress('checking the model file', 'byte', file.remaining);
+  const buffer = new Uint8Array(READ_BYTES);
+  let crc = 0;
+  while (file.remaining > CHECKSUM_BYTES) {
+    const piece = buffer.subarray(0, file.remaining - CHECKSUM_BYTES);
+    file.fill(piece);
+    crc = crc32(piece, crc);
+    progress.advance(piece.length);
+    await yieldWhenDue();
+  }
+  if (Buffer.from(file.take(CHECKSUM_BYTES)).readUInt32BE() !== crc) {
+    throw invalidContainer('checksum', 'does not match the contents');
+  }
 }

@@ -1,7 +1,9 @@
 import type { Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { MurmurError } from '../../src/support/errors.ts';
+import { unreadableFile } from '../../src/formats/mur/file-errors.ts';
 import { readContainer, type StoredContainer } from '../formats/mur/read-container.ts';
+
+const READ_BYTES = 2 ** 20;
 
 /**
  * Reads a `.mur` model file.
@@ -13,16 +15,12 @@ export async function openContainer(path: string, hash?: Hash): Promise<StoredCo
   try {
     return await readContainer(path, readChunks(path, hash));
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (error instanceof MurmurError || code === undefined) throw error;
-    const problem = `cannot be read (${code})`;
-    const hint = 'pass the path of a readable .mur file';
-    throw new MurmurError({ code: 'FILE_INVALID', file: path, field: 'file', problem, hint });
+    throw unreadableFile(path, error);
   }
 }
 
 async function* readChunks(path: string, hash: Hash | undefined): AsyncGenerator<Uint8Array> {
-  for await (const chunk of createReadStream(path)) {
+  for await (const chunk of createReadStream(path, { highWaterMark: READ_BYTES })) {
     hash?.update(chunk);
     yield chunk;
   }

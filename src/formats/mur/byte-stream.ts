@@ -1,29 +1,28 @@
 import { crc32 } from 'node:zlib';
-import { invalidContainer } from './format.ts';
+import { CHECKSUM_BYTES, invalidContainer, truncated } from './format.ts';
 
 /**
- * The initial buffer size of a read. The buffer grows only as data arrives, so a forged length cannot exhaust memory.
+ * The initial buffer size of a read, and the factor by which it grows. It grows only as data arrives, so a forged
+ * length cannot exhaust memory.
  */
 const FIRST_CAPACITY = 2 ** 16;
+const GROWTH = 8;
 
 /**
- * Reads exact numbers of bytes from a file or socket and tracks their CRC-32. Buffers at most one chunk ahead. Throws
+ * Reads exact numbers of bytes from a file or socket that ends in their CRC-32. Buffers at most one chunk ahead. Throws
  * MESSAGE_INVALID if the source is too short or too long.
  */
 export class ByteStream {
   readonly #source: AsyncIterator<Uint8Array>;
   /** The unread part of the last chunk. */
   #held: Uint8Array = new Uint8Array(0);
+  /** The last bytes that have arrived, which may be the checksum, and the CRC-32 of all bytes before them. */
+  #tail = Buffer.alloc(0);
   #crc = 0;
   #taken = 0;
 
   constructor(source: AsyncIterable<Uint8Array>) {
     this.#source = source[Symbol.asyncIterator]();
-  }
-
-  /** The CRC-32 of all bytes read so far. */
-  get crc(): number {
-    return this.#crc;
   }
 
   /** The number of bytes read so far. */
@@ -35,10 +34,10 @@ export class ByteStream {
   async take(length: number): Promise<Uint8Array> {
     let bytes = new Uint8Array(Math.min(length, FIRST_CAPACITY));
     for (let end = 0; end < length;) {
-      if (!(await this.#fill())) throw invalidContainer('length', `is truncated after ${this.#taken + end} bytes`);
+      if (!(await this.#fill())) throw truncated(this.#taken + end);
       const piece = this.#held.subarray(0, length - end);
       if (end + piece.length > bytes.length) {
-        const larger = new Uint8Array(Math.min(length, 2 * (end + piece.length)));
+        const larger = new Uint8Array(Math.min(length, GROWTH * (end + piece.length)));
         larger.set(bytes.subarray(0, end));
         bytes = larger;
       }
@@ -46,7 +45,6 @@ export class ByteStream {
       end += piece.length;
       this.#held = this.#held.subarray(piece.length);
     }
-    this.#crc = crc32(bytes, this.#crc);
     this.#taken += length;
     return bytes;
   }
@@ -55,26 +53,29 @@ export class ByteStream {
     return (await this.take(1))[0]!;
   }
 
-  /** Reads a LEB128 length. Throws if it exceeds `largest`. */
-  async length(field: string, largest: number): Promise<number> {
-    let value = 0;
-    for (let scale = 1; scale <= largest; scale *= 128) {
-      const byte = await this.byte();
-      value += (byte & 0x7f) * scale;
-      if (value > largest) break;
-      if (byte < 0x80) return value;
-    }
-    throw invalidContainer(field, `exceeds the limit of ${largest} bytes`);
+  /** Reads the checksum. Throws if it is wrong, or if more data follows. */
+  async end(): Promise<void> {
+    await this.take(CHECKSUM_BYTES);
+    if (await this.#fill()) throw invalidContainer('length', `has unexpected data after ${this.#taken} bytes`);
+    if (!this.#endsInChecksum()) throw invalidContainer('checksum', 'does not match the contents');
   }
 
-  /** Throws if the source has unread data. */
-  async end(): Promise<void> {
-    if (await this.#fill()) throw invalidContainer('length', `has unexpected data after ${this.#taken} bytes`);
+  /** Discards the rest of the source, and returns whether its checksum is correct. Gives up after `limit` bytes. */
+  async isIntact(limit: number): Promise<boolean> {
+    for (let left = limit; await this.#fill(); this.#held = new Uint8Array(0)) {
+      left -= this.#held.length;
+      if (left < 0) return false;
+    }
+    return this.#endsInChecksum();
   }
 
   /** Closes the source, even if it has unread data. */
   async close(): Promise<void> {
     await this.#source.return?.();
+  }
+
+  #endsInChecksum(): boolean {
+    return this.#tail.length === CHECKSUM_BYTES && this.#tail.readUInt32BE() === this.#crc;
   }
 
   /** Waits for the next chunk if the buffer is empty. Returns false at the end of the source. */
@@ -83,7 +84,16 @@ export class ByteStream {
       const next = await this.#source.next();
       if (next.done) return false;
       this.#held = next.value;
+      this.#hash(next.value);
     }
     return true;
+  }
+
+  #hash(chunk: Uint8Array): void {
+    const isLong = chunk.length >= CHECKSUM_BYTES;
+    if (isLong && this.#tail.length > 0) this.#crc = crc32(this.#tail, this.#crc);
+    const bytes = isLong ? chunk : Buffer.concat([this.#tail, chunk]);
+    if (bytes.length > CHECKSUM_BYTES) this.#crc = crc32(bytes.subarray(0, -CHECKSUM_BYTES), this.#crc);
+    this.#tail = Buffer.from(bytes.subarray(-CHECKSUM_BYTES));
   }
 }

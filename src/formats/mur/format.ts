@@ -34,11 +34,24 @@ export function invalidContainer(field: string, problem: string): MurmurError {
   return new MurmurError({ code: 'MESSAGE_INVALID', message: 'container', field, problem });
 }
 
-/** Converts a decoder's MESSAGE_INVALID or a topology's CONFIG_INVALID to FILE_INVALID. */
-export function invalidFile(file: string, error: MurmurError): MurmurError {
-  const where = 'field' in error.failure ? error.failure.field : 'content';
-  const hint = 'copy the file again, or save the model again with this version of Murmuration';
-  return new MurmurError({ code: 'FILE_INVALID', file, field: where, problem: problemOf(error), hint });
+export function truncated(length: number): MurmurError {
+  return invalidContainer('length', `is truncated after ${length} bytes`);
+}
+
+/** Reads a LEB128 length. Throws MESSAGE_INVALID if it exceeds `largest`. */
+export async function readLength(
+  source: { byte(): number | Promise<number> },
+  field: string,
+  largest: number,
+): Promise<number> {
+  let value = 0;
+  for (let scale = 1; scale <= largest; scale *= 128) {
+    const byte = await source.byte();
+    value += (byte & 0x7f) * scale;
+    if (value > largest) break;
+    if (byte < 0x80) return value;
+  }
+  throw invalidContainer(field, `exceeds the limit of ${largest} bytes`);
 }
 
 export function problemOf({ failure, message }: MurmurError): string {

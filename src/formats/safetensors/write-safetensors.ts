@@ -1,5 +1,6 @@
 import type { Layout } from '../../config/variable-layout.ts';
 import { asBytes } from '../../support/bytes.ts';
+import { joinPieces } from '../../support/spool.ts';
 import { byteLengthOf, type NamedTensor } from '../mur/named/header.ts';
 
 /** The tensor data is aligned to this many bytes so that it can be memory-mapped. */
@@ -32,5 +33,5 @@ export function safetensorsHeader(tensors: readonly NamedTensor[], metadata: Met
  */
 export function encodeSafetensors({ tensors }: Layout, parameters: Float32Array, metadata: Metadata): Uint8Array {
   const described = tensors.map(({ name, shape }) => ({ name, shape: [...shape], dtype: 'F32' as const }));
-  return new Uint8Array(Buffer.concat([safetensorsHeader(described, metadata), asBytes(parameters)]));
+  return joinPieces([safetensorsHeader(described, metadata), asBytes(parameters)]);
 }

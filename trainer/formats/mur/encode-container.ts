@@ -13,6 +13,7 @@ import {
   VERSION_WITH_USAGE,
 } from '../../../src/formats/mur/format.ts';
 import { bytesOfEntries, leb128 } from '../../../src/support/bytes.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import { joinPieces } from '../../../src/support/spool.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { Container } from './container.ts';
@@ -43,9 +44,11 @@ export function encodeContainer(container: Container, coder?: string): Uint8Arra
     const packed = packUsage(usage);
     pieces.push(Uint8Array.from(leb128(packed.length)), packed);
   }
+  using progress = countProgress('saving the model', 'parameter', layout.size);
   for (const [index, slot] of layout.tensors.entries()) {
     const tensor = tensors[index]!;
     pieces.push(...(tensor instanceof Float32Array ? floatPieces(tensor) : codedPieces(tensor, slot, coders)));
+    progress.advance(slot.size);
   }
   pieces.push(new Uint8Array(CHECKSUM_BYTES));
   const bytes = joinPieces(pieces);

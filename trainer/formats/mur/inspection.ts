@@ -1,4 +1,4 @@
-import { entropyBits, histogramOf } from '../../../src/entropy-coding/entropy.ts';
+import { countNonzero, entropyBits, histogramOf } from '../../../src/entropy-coding/entropy.ts';
 import type { Inspection, TensorInspection } from '../../../src/formats/mur/size-report.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { StoredContainer } from './read-container.ts';
@@ -11,7 +11,7 @@ export function inspect({ model, fingerprint, bytes, tensors, storage }: StoredC
     const tensor = tensors[index]!;
     const coded = !(tensor instanceof Float32Array);
     const counts = coded ? histogramOf(tensor.codes) : null;
-    const keptHere = coded ? size - counts![0]! : tensor.reduce((kept, value) => kept + (value === 0 ? 0 : 1), 0);
+    const keptHere = coded ? size - counts![0]! : countNonzero(tensor);
     kept += keptHere;
     return {
       name,

@@ -1,28 +1,31 @@
 import { tensorCoder } from '../../../src/compression/tensor-coders/tensor-coders.ts';
 import type { TensorSlot } from '../../../src/config/variable-layout.ts';
 import { ByteStream } from '../../../src/formats/mur/byte-stream.ts';
+import { invalidFile } from '../../../src/formats/mur/file-errors.ts';
 import {
-  CHECKSUM_BYTES,
   FINGERPRINT_BYTES,
   FIXED16_ID,
   FLOAT32_ID,
   invalidContainer,
-  invalidFile,
   MAGIC,
   MAX_NAME_BYTES,
   maxPayloadBytes,
   problemOf,
-  VERSION,
-  VERSION_WITH_NAMES,
+  readLength,
   VERSION_WITH_USAGE,
 } from '../../../src/formats/mur/format.ts';
+import { versionOf } from '../../../src/formats/mur/signature.ts';
 import { areFinite } from '../../../src/sum/fixed-point.ts';
 import { isFailure } from '../../../src/support/errors.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { ModelSpec } from '../../models/model-spec.ts';
 import type { Container } from './container.ts';
 import { MAX_TOPOLOGY_BYTES, unpackTopology } from './packed-topology.ts';
 import { decodeFixed16, fixed16Bytes } from './sixteen-bits.ts';
 import { MAX_USAGE_BYTES, unpackUsage } from './usage.ts';
+
+/** After an error, at most this much more is read to find out whether the file is damaged. */
+const MAX_DISCARDED_BYTES = 2 ** 31;
 
 /** The contents of a `.mur` file, with details of how they were stored. */
 export interface StoredContainer extends Container {
@@ -50,43 +53,40 @@ export interface TensorStorage {
 export async function readContainer(file: string, source: AsyncIterable<Uint8Array>): Promise<StoredContainer> {
   const stream = new ByteStream(source);
   try {
-    return await read(stream);
+    return await read(stream, versionOf(file, await readSignature(stream), 'built-in'));
   } catch (error) {
-    throw isFailure(error) ? invalidFile(file, error) : error;
+    if (!isFailure(error) || error.code === 'FILE_INVALID') throw error;
+    throw invalidFile(file, error, await stream.isIntact(MAX_DISCARDED_BYTES));
   } finally {
     await stream.close();
   }
 }
 
-async function read(stream: ByteStream): Promise<StoredContainer> {
-  const magic = await stream.take(MAGIC.length);
-  if (magic.some((byte, at) => byte !== MAGIC[at])) throw invalidContainer('magic', 'this is not a .mur file');
-  const version = await stream.byte();
-  if (version === VERSION_WITH_NAMES) {
-    const problem =
-      'is 4, so the file holds weights without layers; load them into your own model with murmuration.load';
-    throw invalidContainer('version', problem);
-  }
-  if (version !== VERSION && version !== VERSION_WITH_USAGE) {
-    throw invalidContainer('version', `is ${version}, but only ${VERSION} to ${VERSION_WITH_NAMES} are supported`);
-  }
-  const name = textOf(await stream.take(await stream.length('model name', MAX_NAME_BYTES)));
-  const spec = unpackTopology(await stream.take(await stream.length('topology', MAX_TOPOLOGY_BYTES)));
+/** Stops at a wrong byte, so that a short file of another kind does not count as truncated. */
+async function readSignature(stream: ByteStream): Promise<Uint8Array> {
+  const bytes = [await stream.byte()];
+  while (bytes.at(-1) === MAGIC[bytes.length - 1]) bytes.push(await stream.byte());
+  return Uint8Array.from(bytes);
+}
+
+async function read(stream: ByteStream, version: number): Promise<StoredContainer> {
+  const name = textOf(await readSection(stream, 'model name', MAX_NAME_BYTES));
+  const spec = unpackTopology(await readSection(stream, 'topology', MAX_TOPOLOGY_BYTES));
   const fingerprint = Buffer.from(await stream.take(FINGERPRINT_BYTES)).toString('hex');
-  const usage =
-    version === VERSION_WITH_USAGE && unpackUsage(await stream.take(await stream.length('usage', MAX_USAGE_BYTES)));
+  const usage = version === VERSION_WITH_USAGE && unpackUsage(await readSection(stream, 'usage', MAX_USAGE_BYTES));
   const { tensors, storage } = await readTensors(stream, spec);
-  const { crc } = stream;
-  const checksum = await stream.take(CHECKSUM_BYTES);
-  if (new DataView(checksum.buffer).getUint32(0) !== crc) {
-    throw invalidContainer('checksum', 'does not match the contents');
-  }
   await stream.end();
   const model = { name, topology: spec.topology };
   return { model, fingerprint, tensors, ...(usage && { usage }), bytes: stream.taken, storage };
 }
 
+/** Reads a length, and then that many bytes. */
+async function readSection(stream: ByteStream, field: string, largest: number): Promise<Uint8Array> {
+  return stream.take(await readLength(stream, field, largest));
+}
+
 async function readTensors(stream: ByteStream, { layout }: ModelSpec) {
+  using progress = countProgress('loading the model', 'parameter', layout.size);
   const tensors: Container['tensors'][number][] = [];
   const storage: TensorStorage[] = [];
   for (const slot of layout.tensors) {
@@ -97,6 +97,7 @@ async function readTensors(stream: ByteStream, { layout }: ModelSpec) {
     });
     tensors.push(tensor);
     storage.push({ coder, bytes: stream.taken - before });
+    progress.advance(slot.size);
   }
   return { tensors, storage };
 }
@@ -110,7 +111,7 @@ async function readTensor(stream: ByteStream, slot: TensorSlot) {
   const coder = tensorCoder(id);
   const levels = await stream.byte();
   const codebook = codebookOf(await stream.take(2 * levels));
-  const payload = await stream.take(await stream.length('codes', maxPayloadBytes(slot)));
+  const payload = await readSection(stream, 'codes', maxPayloadBytes(slot));
   return { tensor: { codes: coder.decode(payload, { shape: slot.shape, levels }), codebook }, coder: coder.name };
 }
 

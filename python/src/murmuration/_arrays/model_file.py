@@ -31,23 +31,23 @@ def save(tensors: list[SharedTensor], path: str | os.PathLike[str], fingerprint:
     described = [_describe(each, grids) for each in tensors]
     with writing(path, fingerprint, described) as pipe:
         for tensor, description in zip(tensors, described):
-            pipe.write(_encode(tensor.to_host(), description["dtype"]).tobytes())
+            pipe.write(np.ascontiguousarray(_encode(tensor.to_host(), description["dtype"])).data)
 
 
 def load(backend: Backend, model: Model, layout: Layout | None, path: str | os.PathLike[str]) -> None:
     tensors = {each.name: each for each in tensors_of(backend, model, layout)}
-    with reading(path, {name: each.shape for name, each in tensors.items()}) as (stored, decoded):
+    with reading(path, {name: each.shape for name, each in tensors.items()}) as (stored, read_into):
         for each in (each for each in stored if each["dtype"] not in _NUMPY_TYPES):
             problem = f"{each['name']} is stored as {each['dtype']}, which only PyTorch can load"
             raise MurmurationError("CONFIG_INVALID", f"model: {problem}; cast it before saving")
         for each in stored:
-            dtype = np.dtype(_NUMPY_TYPES[each["dtype"]])
-            values = np.frombuffer(decoded.read(math.prod(each["shape"]) * dtype.itemsize), dtype)
+            values = np.empty(math.prod(each["shape"]), _NUMPY_TYPES[each["dtype"]])
+            read_into(values.data)
             if each["dtype"] == "BF16":
                 values = (values.astype(np.uint32) << 16).view(np.float32)
             if (tensor := tensors.get(each["name"])) is not None:
                 kind = np.int64 if isinstance(tensor, IntegerTensor) else np.float32
-                tensor.from_host(values.astype(kind).view(np.float32))
+                tensor.from_host(values.astype(kind, copy=False).view(np.float32))
     model.store({each.key: each.array for each in tensors.values()})
 
 

@@ -1,5 +1,6 @@
 """Saves and loads the tensors of a PyTorch model as a `.mur` file."""
 
+import ctypes
 import math
 import os
 from collections.abc import Iterator, Mapping
@@ -47,6 +48,9 @@ def save(model: nn.Module, path: str | os.PathLike[str], fingerprint: str, grids
     def write() -> bool:
         with writing(path, fingerprint, [_describe(each, grids) for each in tensors]) as pipe:
             for each in tensors:
+                if not tracked.is_sharded and (memory := _memory_of(each, each.data.dtype)) is not None:
+                    pipe.write(memory)
+                    continue
                 for low, staged, raw in _chunks(each.size, each.data.dtype):
                     layout.fetch([Slice(each.name, low, low + len(staged))], staged)
                     pipe.write(raw)
@@ -67,14 +71,19 @@ def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
         MurmurationError: If the file is damaged or has other tensors. The model then stays as it is.
     """
     tensors = {each.name: each for each in _stored_tensors(model)}
-    with reading(path, {name: each.shape for name, each in tensors.items()}) as (stored, decoded):
+    with reading(path, {name: each.shape for name, each in tensors.items()}) as (stored, read_into):
         for each in stored:
+            dtype = _DTYPES[each["dtype"]]
             if (tensor := tensors.get(each["name"])) is None:
-                decoded.seek(math.prod(each["shape"]) * _DTYPES[each["dtype"]].itemsize, os.SEEK_CUR)
+                for _, _, raw in _chunks(math.prod(each["shape"]), dtype):
+                    read_into(raw)
+                continue
+            if (memory := _memory_of(tensor, dtype)) is not None:
+                read_into(memory)
                 continue
             shard = tensor.shard
-            for low, staged, raw in _chunks(tensor.size, _DTYPES[each["dtype"]]):
-                decoded.readinto(raw)
+            for low, staged, raw in _chunks(tensor.size, dtype):
+                read_into(raw)
                 for overlap in overlaps(tensor.sharded_shape, low, low + len(staged), shard):
                     tensor.data[overlap.in_shard].copy_(overlap.of_vector(staged))
     copy_masters_to_model(tensors.values())
@@ -96,8 +105,18 @@ def _describe(each: ModelTensor, grids: Mapping[str, Any]) -> dict[str, Any]:
     return described | {key: value for key, value in optional.items() if value}
 
 
-def _chunks(size: int, dtype: torch.dtype) -> Iterator[tuple[int, Tensor, bytearray]]:
+def _memory_of(each: ModelTensor, dtype: torch.dtype) -> memoryview | None:
+    """Returns the bytes of a tensor without a copy, if they are all on the host, and as a file has them."""
+    data = each.data
+    is_plain = type(data) is Tensor and data.is_cpu and data.layout == torch.strided and not data.is_neg()
+    if not (is_plain and data.is_contiguous() and data.dtype == dtype and 0 < data.numel() == each.size):
+        return None
+    return memoryview((ctypes.c_char * data.nbytes).from_address(data.data_ptr()))
+
+
+def _chunks(size: int, dtype: torch.dtype) -> Iterator[tuple[int, Tensor, memoryview]]:
     """Yields the position of each chunk of a tensor, a vector on the host for it, and the bytes of that."""
+    buffer = memoryview(bytearray(min(CHUNK_VALUES, size) * dtype.itemsize))
     for low in range(0, size, CHUNK_VALUES):
-        raw = bytearray(min(CHUNK_VALUES, size - low) * dtype.itemsize)
+        raw = buffer[: (size - low) * dtype.itemsize]
         yield low, torch.frombuffer(raw, dtype=dtype), raw

@@ -9,8 +9,11 @@ export function isFloatType(dtype: Dtype): dtype is FloatType {
   return dtype === 'F32' || dtype === 'F16' || dtype === 'BF16';
 }
 
+/** The bit patterns of floats. */
+export type Words = Uint32Array | Uint16Array;
+
 /** Returns a view of the bit patterns of the elements. */
-export function wordsOf({ buffer, byteOffset, length }: Uint8Array, dtype: FloatType): Uint32Array | Uint16Array {
+export function wordsOf({ buffer, byteOffset, length }: Uint8Array, dtype: FloatType): Words {
   if (dtype === 'F32') return new Uint32Array(buffer, byteOffset, length / 4);
   return new Uint16Array(buffer, byteOffset, length / 2);
 }
@@ -28,7 +31,11 @@ export function toFloats(bytes: Uint8Array, dtype: FloatType): Float32Array {
 /** Rounds to the nearest value of the type, and ties to even, as PyTorch does. */
 export function fromFloats(values: Float32Array, dtype: FloatType): Uint8Array {
   if (dtype === 'F32') return asBytes(values);
-  if (dtype === 'F16') return asBytes(new Float16Array(values.map(toHalf)));
+  if (dtype === 'F16') {
+    const halves = new Float16Array(values.length);
+    for (let i = 0; i < halves.length; i++) halves[i] = toHalf(values[i]!);
+    return asBytes(halves);
+  }
   const words = new Uint16Array(values.length);
   const bits = new Uint32Array(values.buffer, values.byteOffset, values.length);
   for (let i = 0; i < words.length; i++) words[i] = (bits[i]! + 0x7fff + ((bits[i]! >>> 16) & 1)) >>> 16;

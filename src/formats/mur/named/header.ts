@@ -58,7 +58,11 @@ export function namesOf({ name, aliases = [] }: NamedTensor): string[] {
   return [name, ...aliases];
 }
 
-export function byteLengthOf({ dtype, shape }: NamedTensor): number {
+export function entriesOf({ tensors }: NamedHeader): number {
+  return tensors.reduce((sum, { shape }) => sum + productOf(shape), 0);
+}
+
+export function byteLengthOf({ dtype, shape }: NamedTensor | BlockShape): number {
   return ELEMENT_BYTES[dtype] * productOf(shape);
 }
 

@@ -1,8 +1,8 @@
 import { productOf } from '../../../compression/named/geometry.ts';
-import { entropyBits, histogramOf } from '../../../entropy-coding/entropy.ts';
+import { countNonzero, entropyBits, histogramOf } from '../../../entropy-coding/entropy.ts';
 import type { Inspection, TensorInspection } from '../size-report.ts';
 import { isFloatType, wordsOf } from './floats.ts';
-import type { NamedHeader } from './header.ts';
+import { entriesOf, type NamedHeader } from './header.ts';
 import type { StoredBlock } from './named-file.ts';
 
 /** Returns a per-tensor breakdown of the size of a file with named tensors. */
@@ -15,7 +15,7 @@ export async function inspectNamed(
     const total = totals[tensor]!;
     const { dtype, shape } = file.tensors[tensor]!;
     if (!isFloatType(dtype)) total.kept = productOf(shape);
-    else for (const word of wordsOf(bytes, dtype)) total.kept += +(word !== 0);
+    else total.kept += countNonzero(wordsOf(bytes, dtype));
     total.bytes += storedBytes;
     total.coders.add(coded === undefined ? dtype : `${encoding}, ${coded.coder}`);
     if (coded === undefined || encoding === 'sparse') continue;
@@ -37,7 +37,7 @@ export async function inspectNamed(
     };
   });
   const { fingerprint, bytes } = file;
-  const parameters = file.tensors.reduce((sum, { shape }) => sum + productOf(shape), 0);
+  const parameters = entriesOf(file);
   const density = totals.reduce((sum, { kept }) => sum + kept, 0) / Math.max(1, parameters);
   return { model, fingerprint, parameters, density, bytes, ratio: (4 * parameters) / bytes, tensors };
 }

@@ -44,7 +44,9 @@ export function recoverIntegers(bytes: Uint8Array, block: BlockShape): ScaledInt
     if (!result.scales.every((scale) => scale >= 0 && Number.isFinite(scale))) return null;
     forEachRun(groups, 0, values.length, (low, high, start, step) => {
       for (let i = low, group = start; i < high; i++, group += step) {
-        result.integers[i] = Math.max(-limit, Math.min(limit, Math.round(values[i]! / result.scales[group]!)));
+        if (isOpen[group] === 0) continue;
+        const nearest = Math.floor(values[i]! / result.scales[group]! + 0.5) | 0;
+        result.integers[i] = Math.max(-limit, Math.min(limit, nearest));
       }
     });
     const restored = wordsOf(dequantize(result, block), dtype);

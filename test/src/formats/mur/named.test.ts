@@ -1,10 +1,9 @@
-import { Readable } from 'node:stream';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { fanInOf, productOf } from '../../../../src/compression/named/geometry.ts';
 import { type CompressionOptions, planCompression } from '../../../../src/compression/named/plan.ts';
 import { ReplicaCompressor } from '../../../../src/compression/named/replica-compressor.ts';
-import { ByteStream } from '../../../../src/formats/mur/byte-stream.ts';
+import { FileCursor } from '../../../../src/formats/mur/file-cursor.ts';
 import { type FloatType, fromFloats } from '../../../../src/formats/mur/named/floats.ts';
 import type { NamedTensor } from '../../../../src/formats/mur/named/header.ts';
 import { encodeNamedFile, readBlocks, readNamedHeader } from '../../../../src/formats/mur/named/named-file.ts';
@@ -13,20 +12,23 @@ import { isFailure } from '../../../../src/support/errors.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { runAtOnce } from '../../../../src/support/sliced-task.ts';
 
-const streamOf = (bytes: Uint8Array) => new ByteStream(Readable.from([bytes]));
+const cursorOf = (bytes: Uint8Array) =>
+  new FileCursor((into, position) => into.set(bytes.subarray(position, position + into.length)), 0, bytes.length);
 const precisions = { F32: 'float32', F16: 'float16', BF16: 'bfloat16' };
 
 async function encode(tensor: NamedTensor, bytes: Uint8Array): Promise<Buffer> {
   const pieces = [];
-  for await (const piece of encodeNamedFile({ fingerprint: '', tensors: [tensor] }, streamOf(bytes)))
-    pieces.push(piece);
+  const elements = cursorOf(bytes);
+  for await (const piece of encodeNamedFile({ fingerprint: '', tensors: [tensor] }, (into) => elements.fill(into))) {
+    pieces.push(Buffer.from(piece));
+  }
   return Buffer.concat(pieces);
 }
 
 async function decode(file: Uint8Array) {
-  const stream = streamOf(file.subarray(4));
+  const cursor = cursorOf(file.subarray(4, -4));
   const blocks = [];
-  for await (const block of readBlocks(stream, await readNamedHeader(stream))) blocks.push(block);
+  for await (const block of readBlocks(cursor, await readNamedHeader(cursor))) blocks.push(block);
   return { bytes: Buffer.concat(blocks.map(({ bytes }) => bytes)), encodings: blocks.map(({ encoding }) => encoding) };
 }
 
@@ -74,6 +76,24 @@ test.each(['first', 'last'] as const)('a large 2:4 matrix with its outputs %s sp
   const decoded = await decode(await encode(tensor, bytes));
   expect(decoded.encodings).toEqual(['integer', 'integer']);
   expect(decoded.bytes.equals(bytes)).toBe(true);
+});
+
+test.each([
+  ['no zero', () => false, 'raw'],
+  ['one zero', (at: number) => at === 0, 'raw'],
+  ['5% zeros', (at: number) => at % 20 === 0, 'raw'],
+  ['every tenth column pruned', (at: number) => (at % 200) % 10 === 0, 'sparse'],
+  ['its last tenth pruned', (at: number) => at >= 18_000, 'sparse'],
+  ['only zeros', () => true, 'codebook'],
+])('a matrix with %s is masked only if that pays', async (_, isZero, encoding) => {
+  const random = seededRandom('zeros');
+  const weights = Float32Array.from({ length: 20_000 }, (_, at) => (isZero(at) ? 0 : random.normal()));
+  for (const dtype of ['F32', 'BF16'] as const) {
+    const bytes = fromFloats(weights, dtype);
+    const decoded = await decode(await encode({ name: 'w', dtype, shape: [100, 200] }, bytes));
+    expect(decoded.encodings).toEqual([encoding]);
+    expect(decoded.bytes.equals(bytes)).toBe(true);
+  }
 });
 
 test('any bits survive, even if they are not on the grid that the header names', async () => {

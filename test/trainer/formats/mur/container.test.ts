@@ -129,6 +129,29 @@ describe('a malformed file is rejected with FILE_INVALID, naming the file and th
   });
 });
 
+describe('the hint fits the cause of', () => {
+  const withByte = (at: number, value: number, isIntact: boolean) => {
+    const bytes = sampleBytes.with(at, value);
+    if (isIntact) new DataView(bytes.buffer).setUint32(bytes.length - 4, crc32(bytes.subarray(0, -4)));
+    return bytes;
+  };
+  const coderAt = 4 + 8 + 1 + sampleBytes[12]! + 8;
+
+  test.each<[string, Uint8Array, RegExp]>([
+    ['a file of another kind', Buffer.from('PK'), /^pass a .mur file/],
+    ["an own loop's file", withByte(3, 4, true), /^load them into your own model with murmuration.load/],
+    ['a later version', withByte(3, 5, true), /^upgrade Murmuration/],
+    ['a later coder', withByte(coderAt, 99, true), /^upgrade Murmuration/],
+    ['damage that looks like a later coder', withByte(coderAt, 99, false), /^copy the file again/],
+    ['a file that was cut off', sampleBytes.subarray(0, 100), /^copy the file again/],
+  ])('%s', async (_what, bytes, hint) => {
+    for (const pieceBytes of [3, 1000]) {
+      const { failure } = await failureOf(read(bytes, pieceBytes), 'FILE_INVALID');
+      expect(failure).toMatchObject({ hint: expect.stringMatching(hint) });
+    }
+  });
+});
+
 test('the source is closed even if it is not fully read', async () => {
   let closed = 0;
   async function* source(bytes: Uint8Array) {
