@@ -16,8 +16,8 @@ export async function exportNamed(path: string, to: string, out: string): Promis
     throw unsupported(`${path} was written by swarm.save, and holds weights without layers`, hint);
   }
   if (to === 'tfjs') throw unsupported(`${path} holds weights without layers`, 'use safetensors or compressed-tensors');
-  const file = await openNamedModelFile(path);
-  if (to === 'safetensors') return saveOutput([[out, exportSafetensors(file, new Set())]], [path]);
+  using file = await openNamedModelFile(path);
+  if (to === 'safetensors') return await saveOutput([[out, exportSafetensors(file, new Set())]], [path]);
   const packed = await packableTensors(file);
   if (packed.size === 0) {
     throw unsupported(`${path} has no nn.Linear weight in 4-bit or 8-bit integers`, 'use safetensors');

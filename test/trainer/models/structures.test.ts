@@ -59,6 +59,17 @@ describe('structures', () => {
     );
   });
 
+  test('weight norm beside a LoRA adapter becomes a plain kernel beside that adapter', () => {
+    const layers = [
+      { class_name: 'InputLayer', config: { batch_input_shape: [null, 2] } },
+      { class_name: 'Dense', config: { units: 1, weight_norm: true, lora_rank: 1 } },
+    ];
+    const { topology } = modelSpecOf({ class_name: 'Sequential', config: { layers } });
+    // The kernel, the bias, the length, and the two matrices of the adapter.
+    const { parameters } = withPlainWeights(topology, Float32Array.of(300, 400, 7, 10, 1, 2, 3));
+    expect(parameters).toEqual(Float32Array.of(6, 8, 7, 1, 2, 3));
+  });
+
   test('preserve skip connections', () => {
     const { nodes, outputShape } = modelSpecOf(restructured(topologyOf('resnet-8').topology, 'separable'));
     const whole = modelSpecOf(topologyOf('resnet-8').topology);
