@@ -1,12 +1,15 @@
 import { unreadable } from '../read-file.ts';
+import { firstRows } from '../sampling/row-numbers.ts';
 import { droppedColumns } from '../tables/dropped-columns.ts';
-import { MAX_COLUMNS, type TableRows, tooWide } from '../tables/table-rows.ts';
-import { firstRecords, type RecordColumn, type RecordFile } from './records.ts';
+import { cellsIn, readBatches, rowReader } from '../tables/row-batches.ts';
+import { type BatchReader, type Cells, MAX_COLUMNS, type TableRows, tooWide } from '../tables/table-rows.ts';
+import { cellsOfColumn } from './record-cells.ts';
+import type { BatchedRecordFile, RecordColumn } from './records.ts';
 
 const HEAD_ROWS = 200;
 
 /** Converts the scalar columns of a Parquet or JSON file to rows of strings, as in a CSV file. Throws DATA_CORRUPT. */
-export async function recordRows(file: RecordFile): Promise<TableRows> {
+export async function recordRows(file: BatchedRecordFile): Promise<TableRows> {
   const all = (await file.allColumns?.()) ?? file.columns;
   if (all.length > MAX_COLUMNS) throw tooWide(file.path);
   const isScalar = ({ type }: RecordColumn) => type !== 'nested' && type !== 'image';
@@ -18,19 +21,27 @@ export async function recordRows(file: RecordFile): Promise<TableRows> {
     throw unreadable(file.path, 'columns', 'every column holds lists or nested records', hint);
   }
   const names = columns.map(({ name }) => name);
-  const cellsOf = (values: readonly unknown[]) => values.map((value, at) => cellOf(value, columns[at]!));
+  const inBatches: BatchReader = async (take) => {
+    const converters = columns.map(cellsOfColumn);
+    for await (const batch of file.batches(names)) {
+      const cells = batch.columns.map((values, at) => converters[at]!(values));
+      if (!take({ columns: cells, rows: firstRows(batch.count), placeOf: batch.locationOf })) return;
+    }
+  };
+  const head: string[][] = [];
+  await inBatches((batch) => batch.rows.every((row) => head.push(cellsIn(batch, row)) < HEAD_ROWS));
   const nested = all.filter((column) => !isScalar(column));
   return {
     names,
     headed: true,
-    head: (await firstRecords(file, names, HEAD_ROWS)).map(cellsOf),
+    head,
     separator: null,
     indexColumns: columns.flatMap(({ isIndex }, at) => (isIndex ? [at] : [])),
     classNames: new Map(columns.flatMap(({ name, classNames }) => (classNames === null ? [] : [[name, classNames]]))),
     imageColumns: nested.filter(({ type }) => type === 'image').map(({ name }) => name),
     notes: [],
     losses: droppedColumns(file.path, all.length, nested.map(withReason), 'give each value a column of its own'),
-    read: (take) => file.read(names, (values, location) => take(cellsOf(values), location)),
+    read: rowReader(inBatches),
   };
 }
 
@@ -51,19 +62,17 @@ export function withLabelIndices(
     return names && isIndexed(column, names) ? new Map(names.map((name, index) => [name, `${index}`])) : undefined;
   });
   if (indices.every((each) => each === undefined)) return rows;
-  const convert = (cells: readonly string[]) => cells.map((cell, at) => indices[at]?.get(cell) ?? cell);
+  const convert = (text: string, at: number) => indices[at]?.get(text) ?? text;
+  const convertColumn = (cells: Cells, at: number): Cells => {
+    if (indices[at] === undefined) return cells;
+    const textAt = (row: number) => convert(cells.textAt(row), at);
+    return { textAt, keyAt: textAt, readNumbers: (_rows, _format, into) => into.fill(Number.NaN) };
+  };
   return {
     ...rows,
-    head: rows.head.map(convert),
-    read: (take, options) => rows.read((cells, place) => take(convert(cells), place), options),
+    head: rows.head.map((cells) => cells.map(convert)),
+    read: rowReader((take, options) =>
+      readBatches(rows, (batch) => take({ ...batch, columns: batch.columns.map(convertColumn) }), options),
+    ),
   };
-}
-
-function cellOf(value: unknown, { classNames }: RecordColumn): string {
-  if (value === null || value === undefined) return '';
-  if (classNames !== null && typeof value !== 'string')
-    return Number(value) < 0 ? '' : (classNames[Number(value)] ?? String(value));
-  if (value instanceof Date) return Number.isNaN(value.getTime()) ? '' : value.toISOString();
-  if (value instanceof Uint8Array) return new TextDecoder().decode(value);
-  return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }

@@ -1,5 +1,7 @@
+import { basename } from 'node:path';
 import readWorkbook, { type Sheet } from 'read-excel-file/universal';
 import yauzl from 'yauzl';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
 import type { DataLoss } from '../data-loss.ts';
 import { namesOtherSplit } from '../discovery/other-splits.ts';
@@ -108,8 +110,10 @@ function cellOf(value: unknown): string {
 async function readSheets(file: LargeFile): Promise<Sheet[]> {
   if (file.size > MAX_WORKBOOK_BYTES) throw tooLarge(file, `${MAX_WORKBOOK_BYTES} bytes`);
   const bytes = Buffer.from(file.read(0, file.size));
+  using progress = countProgress(`reading ${basename(file.path)}`, 'step', 2);
   try {
     await requireSmallWorkbook(file, bytes);
+    progress.advance();
     return await readWorkbook(new Blob([bytes]));
   } catch (error) {
     if (!(error instanceof Error) || 'failure' in error) throw error;

@@ -1,4 +1,5 @@
 import { seededRandom } from '../../../src/support/random.ts';
+import { firstRows } from './row-numbers.ts';
 
 /**
  * Returns the ascending indices of the samples that a limit such as `data.train` takes. They depend only on the two
@@ -10,7 +11,7 @@ import { seededRandom } from '../../../src/support/random.ts';
  * @param wanted null, or a count of at least `present`, takes all samples
  */
 export function evenSample(present: number, wanted: number | null): Uint32Array {
-  if (wanted === null || wanted >= present) return Uint32Array.from({ length: present }, (_, index) => index);
+  if (wanted === null || wanted >= present) return firstRows(present);
   const random = seededRandom('even sample');
   const width = present / wanted;
   const taken = new Uint32Array(wanted);
@@ -27,4 +28,9 @@ export function evenSample(present: number, wanted: number | null): Uint32Array 
         : Math.min(Math.floor(inner + random.uniform() * (end - inner)), Math.ceil(end) - 1);
   }
   return taken;
+}
+
+/** Returns the rows that `evenSample` takes. If it takes all, the result is `rows` itself. */
+export function evenSampleOf(rows: Uint32Array, wanted: number | null): Uint32Array {
+  return wanted === null || wanted >= rows.length ? rows : evenSample(rows.length, wanted).map((at) => rows[at]!);
 }

@@ -1,6 +1,6 @@
 import { seededRandom } from '../../../src/support/random.ts';
 import type { HoldoutOptions } from '../data-source.ts';
-import { evenSample } from './even-sample.ts';
+import { firstRows, integersOf, rowsWhere } from './row-numbers.ts';
 
 /** If the data has no test split, one sample in each group of this many consecutive samples is held out for testing. */
 export const SAMPLES_PER_TEST = 5;
@@ -27,9 +27,9 @@ export function holdoutSplit(
   present: number,
   { seed, holdsOut }: HoldoutOptions,
 ): { readonly train: Uint32Array; readonly test: Uint32Array } {
-  const all = evenSample(present, null);
+  const all = firstRows(present);
   if (!holdsOut) return { train: all, test: all };
   const isHeldOut = holdoutSelector(seed);
-  const marks = Uint8Array.from(all, () => Number(isHeldOut()));
-  return { train: all.filter((row) => marks[row] === 0), test: all.filter((row) => marks[row] === 1) };
+  const marks = integersOf(all, () => Number(isHeldOut()));
+  return { train: rowsWhere(all, (row) => marks[row] === 0), test: rowsWhere(all, (row) => marks[row] === 1) };
 }

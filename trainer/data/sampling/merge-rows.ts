@@ -3,14 +3,17 @@
  * each list the places of its rows among them.
  */
 export function mergeRows(lists: readonly Uint32Array[]): { rows: Uint32Array; places: Uint32Array[] } {
-  const all = joinRows(lists);
-  const rows = all.sort().filter((row, at) => row !== all[at - 1]);
+  const all = joinRows(lists).sort();
+  let count = 0;
+  for (let at = 0; at < all.length; at++) if (at === 0 || all[at] !== all[count - 1]) all[count++] = all[at]!;
+  const rows = all.slice(0, count);
   const places = lists.map((list) => {
-    let place = 0;
-    return list.map((row) => {
-      while (rows[place] !== row) place++;
-      return place;
-    });
+    const found = new Uint32Array(list.length);
+    for (let at = 0, place = 0; at < list.length; at++) {
+      while (rows[place] !== list[at]) place++;
+      found[at] = place;
+    }
+    return found;
   });
   return { rows, places };
 }

@@ -2,6 +2,7 @@ import { crc32 } from 'node:zlib';
 import { folded, normalized } from './spellings.ts';
 
 const PLAIN_NUMBER = /^-?\d{1,21}(\.\d+)?$/;
+const LOWERCASE_ASCII = /^[ -@[-~]*$/;
 /** Odd constants for Knuth's multiplicative hashing. Two categories rarely share all of their buckets. */
 const MULTIPLIERS = [0x9e3779b1, 0x85ebca6b, 0xc2b2ae35];
 
@@ -17,6 +18,12 @@ export const HASHED_ENCODING =
 export function categoryHash(text: string, caseSensitive: boolean): number {
   const key = caseSensitive ? normalized(text) : folded(text);
   return crc32(PLAIN_NUMBER.test(key) ? String(Number(key)) : key);
+}
+
+/** Returns a category's hashes without and with regard to case. */
+export function categoryHashes(text: string): [number, number] {
+  const hash = categoryHash(text, true);
+  return [LOWERCASE_ASCII.test(text) ? hash : categoryHash(text, false), hash];
 }
 
 /** Adds a category to its buckets, which are the `buckets` values of `into` from `offset` on. */

@@ -1,16 +1,17 @@
 import { MurmurError } from '../../../src/support/errors.ts';
 import { type DataLoss, requireSmallLosses } from '../data-loss.ts';
 import type { HoldoutOptions, SampleCounts } from '../data-source.ts';
-import { evenSample } from '../sampling/even-sample.ts';
+import { evenSampleOf } from '../sampling/even-sample.ts';
 import { holdoutSelector, holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { HASHED_SAMPLES } from '../sampling/holdout-record.ts';
 import { mergeRows } from '../sampling/merge-rows.ts';
-import { isMissing } from './cells.ts';
+import { isMissing, POINT } from './cells.ts';
 import { MAX_DISTINCT } from './column.ts';
 import type { FileColumns } from './infer-format.ts';
 import { holdsNoData } from './parse-rows.ts';
 import { readColumns } from './read-columns.ts';
-import type { TableRows } from './table-rows.ts';
+import { cellsIn, readBatches, rowReader } from './row-batches.ts';
+import type { BatchReader, RowBatch, TableRows } from './table-rows.ts';
 
 /** More than are hashed, because those whose target is not a number are skipped later. */
 const FIRST_HELD_OUT = 4 * HASHED_SAMPLES;
@@ -57,7 +58,10 @@ export async function readChosenRows(file: string, rows: TableRows, choice: RowC
     );
     return { table, ...positionsAmong(labeled.count, choice), ...labeled.findings() };
   }
-  await labeled.rows(() => false).read(() => true);
+  await readBatches(
+    labeled.rows(() => false),
+    () => true,
+  );
   const inFile = positionsAmong(labeled.count, choice);
   const merged = mergeRows([inFile.train, inFile.test, inFile.firstHeldOut]);
   let stored = 0;
@@ -73,7 +77,7 @@ export async function readChosenRows(file: string, rows: TableRows, choice: RowC
 
 function positionsAmong(labeled: number, choice: RowChoice): Positions {
   const all = holdoutSplit(labeled, choice);
-  const sample = (part: 'train' | 'test') => evenSample(all[part].length, choice[part]).map((at) => all[part][at]!);
+  const sample = (part: 'train' | 'test') => evenSampleOf(all[part], choice[part]);
   const firstHeldOut = all.test.slice(0, choice.holdsOut ? FIRST_HELD_OUT : 0);
   return { train: sample('train'), test: sample('test'), firstHeldOut };
 }
@@ -106,32 +110,48 @@ class LabeledScan {
   rows(isChosen: (position: number) => boolean): TableRows {
     const { target, train, seed, holdsOut, isCompared } = this.#choice;
     const most = isCompared ? SAMPLES_PER_TEST * FIRST_HELD_OUT : Number.POSITIVE_INFINITY;
-    const declared = new Set(this.#all.classNames?.get(this.#all.names[target]!));
-    const read: TableRows['read'] = (take) => {
+    const inBatches: BatchReader = (take) => {
       const isHeldOut = holdsOut ? holdoutSelector(seed) : () => false;
       this.count = 0;
       this.#files.clear();
-      return this.#all.read((cells, place, shard = this.#file) => {
+      return readBatches(this.#all, (batch) => {
+        const { rows, shard = this.#file } = batch;
         if (!this.#files.has(shard)) this.#files.set(shard, { labeled: 0, unlabeled: 0 });
         const file = this.#files.get(shard)!;
-        const value = cells[target]!.trim();
-        if (!isMissing(value)) {
+        const targets = batch.columns[target]!;
+        const numbers = new Float64Array(rows.length);
+        targets.readNumbers(rows, POINT, numbers);
+        const chosen = new Uint32Array(rows.length);
+        let length = 0;
+        for (let at = 0; at < rows.length && this.count < most; at++) {
+          const row = rows[at]!;
+          if (Number.isNaN(numbers[at]) && isMissing(targets.textAt(row).trim())) {
+            this.#countUnlabeled(batch, row, file);
+            continue;
+          }
           file.labeled++;
-          if (train && !isHeldOut() && this.#targets.size < MAX_DISTINCT) this.#targets.add(value);
-          return (!isChosen(this.count++) || take(cells, place)) && this.count < most;
+          if (train && !isHeldOut() && this.#targets.size < MAX_DISTINCT) this.#targets.add(targets.textAt(row).trim());
+          if (isChosen(this.count++)) chosen[length++] = row;
         }
-        if (holdsNoData(cells)) return true;
-        if (value !== '' && declared.has(value)) this.#lostClasses.add(value);
-        file.unlabeled++;
-        file.firstUnlabeled ??= place.replace(/ of .*/s, '');
-        return true;
+        return take({ ...batch, rows: chosen.subarray(0, length) }) && this.count < most;
       });
     };
-    return { ...this.#all, read };
+    return { ...this.#all, read: rowReader(inBatches) };
   }
 
   findings(): Pick<ChosenRows, 'labeled' | 'losses' | 'targets'> {
     return { labeled: this.count, losses: this.#losses(), targets: this.#targets };
+  }
+
+  #countUnlabeled(batch: RowBatch, row: number, file: FileRows): void {
+    const cells = cellsIn(batch, row);
+    if (holdsNoData(cells)) return;
+    const { target } = this.#choice;
+    const value = cells[target]!.trim();
+    if (value !== '' && this.#all.classNames?.get(this.#all.names[target]!)?.includes(value))
+      this.#lostClasses.add(value);
+    file.unlabeled++;
+    file.firstUnlabeled ??= batch.placeOf(row).replace(/ of .*/s, '');
   }
 
   #losses(): DataLoss[] {

@@ -1,5 +1,8 @@
-import { categoryHash } from './category-hash.ts';
+import { categoryHash, categoryHashes } from './category-hash.ts';
 import { type CellFormat, isMissing, isMissingNumber, parseCell } from './cells.ts';
+import { type Cell, DistinctValue } from './distinct-value.ts';
+import { grown } from './grown.ts';
+import type { Cells } from './table-rows.ts';
 
 /** The maximum number of distinct values stored per column. Of further text values, only hashes are stored. */
 export const MAX_DISTINCT = 4096;
@@ -15,16 +18,12 @@ const MAX_DISTINCT_IF_WIDE = 32;
 const LEADING_MEASUREMENTS = 3;
 /** A number with this many decimals is neither a code nor a category, and its decimal separator is unambiguous. */
 const MEASUREMENT = /^-?\d+\.\d{4,}$/;
-const MIN_CAPACITY = 32;
 
 const NO_NUMBERS = new Float64Array(0);
 const NO_HASHES = new Uint32Array(0);
 
-/** A cell's text and its location in the file, such as "line 12". */
-export interface Cell {
-  readonly text: string;
-  readonly place: string;
-}
+/** The memory that `presentNumbers` reuses, because the first write to new memory takes longer than the copy. */
+let scratch = new WeakRef(NO_NUMBERS);
 
 /** The callbacks through which a column infers its number format and locates its rows. */
 export interface ColumnContext {
@@ -33,16 +32,6 @@ export interface ColumnContext {
   /** Like `inferFormat`, but returns null unless every cell so far is an unambiguous number. */
   unambiguousFormat(column: Column): CellFormat | null;
   placeOf(row: number): string;
-}
-
-/** One distinct value of a column. */
-export interface DistinctValue {
-  readonly text: string;
-  /** The location of the value's first occurrence. */
-  readonly place: string;
-  /** The number of cells that have this value. */
-  cells: number;
-  readonly code: number;
 }
 
 /**
@@ -57,16 +46,19 @@ export class Column {
   /** The distinct values in order of first occurrence. */
   readonly texts: DistinctValue[] = [];
   /** The first non-numeric cell of a column that is stored as numbers. */
-  stray: DistinctValue | null = null;
+  stray: Cell | null = null;
   /** The number format, once the column is stored as numbers. Null while it is stored as strings. */
   format: CellFormat | null = null;
   /** The error from inferring the number format. It is thrown only if the column is used. */
   failure: unknown = null;
-  /** Maps both the raw and the trimmed text of a cell to its distinct value. */
-  readonly #known = new Map<string, DistinctValue>();
+  /** Maps the key of a cell to its distinct value, and the trimmed texts of the first `#indexed` values too. */
+  readonly #known = new Map<string | number, DistinctValue>();
   readonly #context: ColumnContext;
   readonly #isCompact: boolean;
-  #codes: Uint8Array | Uint16Array = new Uint8Array(64);
+  #indexed = 0;
+  /** Whether a cell has come as a text that a number might have too. Until then, numbers need no texts. */
+  #hasTexts = false;
+  #codes: Uint8Array | Uint16Array = new Uint8Array(0);
   #numbers = NO_NUMBERS;
   /** For each row whose text is not stored, its hash without and with regard to case. Otherwise zeros. */
   #hashes = NO_HASHES;
@@ -78,14 +70,15 @@ export class Column {
     this.#isCompact = isCompact;
   }
 
-  append(cell: string, place: string): void {
-    const text = this.format === null ? (this.#known.get(cell) ?? this.#learn(cell, place)) : null;
-    if (text !== null) {
-      text.cells++;
-      if (text.code === MAX_DISTINCT) this.#storeHashes(this.count, cell.trim());
-      if (this.count === this.#codes.length) this.#codes = grown(this.#codes);
-      this.#codes[this.count++] = text.code;
-    } else this.#appendNumber(cell, this.format!, place);
+  /** The number of rows that can be appended before the column might ask its context for a format. */
+  get room(): number {
+    const room = MAX_DISTINCT - this.texts.length;
+    return this.format === null && room >= 0 ? room : Number.POSITIVE_INFINITY;
+  }
+
+  append(cells: Cells, rows: Uint32Array): void {
+    const appended = this.format === null ? this.#appendTexts(cells, rows) : 0;
+    if (this.format !== null) this.#appendNumbers(cells, rows.subarray(appended), this.format);
   }
 
   /** Returns the value in a row, or null if the column is stored as numbers. */
@@ -99,6 +92,12 @@ export class Column {
     const value = this.#numbers[row]!;
     if (Number.isNaN(value)) return '';
     return this.format.kind === 'date' ? new Date(value * 86_400_000).toISOString() : String(value);
+  }
+
+  /** Whether two rows have the same `cellAt`. */
+  isSameIn(row: number, other: number): boolean {
+    if (this.format?.kind !== 'number') return this.cellAt(row) === this.cellAt(other);
+    return this.#numbers[row] === this.#numbers[other] || Object.is(this.#numbers[row], this.#numbers[other]);
   }
 
   placeOf(row: number): string {
@@ -126,11 +125,30 @@ export class Column {
     return (row) => values[codes[row]!]!;
   }
 
+  /** Returns how many of `rows` have each of `texts`. All counts are 0 if the column is stored as numbers. */
+  tally(rows: Uint32Array): Uint32Array {
+    const counts = new Uint32Array(this.texts.length);
+    const codes = this.#codes;
+    if (this.format === null) for (let at = 0; at < rows.length; at++) counts[codes[rows[at]!]!]!++;
+    return counts;
+  }
+
   /** Returns a function that gives the number in a row, or NaN if the cell is not a number. */
   numbers(format: CellFormat): (row: number) => number {
-    if (this.format === null) return this.codes(({ text }) => parseCell(text, format));
+    if (this.format === null) return this.codes((value) => value.parse(format));
     const numbers = this.#numbers;
     return (row) => numbers[row]!;
+  }
+
+  /** Returns the numbers in `rows`, without the cells that have none. They are valid until the next call on any column. */
+  presentNumbers(format: CellFormat, rows: Uint32Array): Float64Array {
+    const present = grown(scratch.deref() ?? NO_NUMBERS, rows.length);
+    scratch = new WeakRef(present);
+    const count =
+      this.format === null
+        ? copyPresent(this.#distinctNumbers(format), this.#codes, rows, present)
+        : copyPresent(this.#numbers, null, rows, present);
+    return present.subarray(0, count);
   }
 
   /** Returns a function that gives the `categoryHash` of a row's cell, or null if the cell is missing. */
@@ -142,19 +160,66 @@ export class Column {
       (known === null ? hashOf(this.cellAt(row)) : (known[this.#codes[row]!] as number | null));
   }
 
-  #storeHashes(row: number, text: string): void {
-    if (this.#hashes.length === 0) this.#hashes = new Uint32Array(MIN_CAPACITY);
-    while (2 * row >= this.#hashes.length) this.#hashes = grown(this.#hashes);
-    this.#hashes[2 * row] = categoryHash(text, false);
-    this.#hashes[2 * row + 1] = categoryHash(text, true);
+  #distinctNumbers(format: CellFormat): Float64Array {
+    const numbers = new Float64Array(this.texts.length);
+    for (const value of this.texts) numbers[value.code] = value.parse(format);
+    return numbers;
   }
 
-  #learn(cell: string, place: string): DistinctValue | null {
-    const trimmed = cell.trim();
-    const known = this.#known.get(trimmed);
-    if (known !== undefined) return known;
+  /** Appends cells until the column switches to numbers. Returns how many it has appended. */
+  #appendTexts(cells: Cells, rows: Uint32Array): number {
+    this.#codes = grown(this.#codes, this.count + rows.length);
+    for (let at = 0; at < rows.length; at++) {
+      const key = cells.keyAt(rows[at]!);
+      const value = this.#known.get(key) ?? this.#learn(key);
+      if (value === null) return at;
+      value.cells++;
+      if (value.code === MAX_DISTINCT) this.#storeHashes(this.count, String(key).trim());
+      this.#codes[this.count++] = value.code;
+    }
+    return rows.length;
+  }
+
+  #appendNumbers(cells: Cells, rows: Uint32Array, format: CellFormat): void {
+    this.#numbers = grown(this.#numbers, this.count + rows.length);
+    const first = this.count;
+    const numbers = this.#numbers.subarray(first, first + rows.length);
+    cells.readNumbers(rows, format, numbers);
+    for (let at = 0; at < rows.length; at++) {
+      if (!Number.isNaN(numbers[at])) continue;
+      this.count = first + at;
+      numbers[at] = this.#parse(cells.textAt(rows[at]!).trim(), format);
+    }
+    this.count = first + rows.length;
+  }
+
+  /** Parses the cell that is being appended, and records it if it is not a number. */
+  #parse(text: string, format: CellFormat): number {
+    if (isMissing(text)) return Number.NaN;
+    const value = parseCell(text, format);
+    if (!Number.isNaN(value)) return value;
+    if (!isMissingNumber(text)) this.stray ??= { text, place: this.placeOf(this.count) };
+    this.#storeHashes(this.count, text);
+    return value;
+  }
+
+  #storeHashes(row: number, text: string): void {
+    this.#hashes = grown(this.#hashes, 2 * row + 2);
+    [this.#hashes[2 * row], this.#hashes[2 * row + 1]] = categoryHashes(text);
+  }
+
+  #learn(key: string | number): DistinctValue | null {
+    const needsNoText = typeof key === 'number' && Number.isFinite(key) && !this.#hasTexts;
+    const trimmed = needsNoText ? key : String(key).trim();
+    const isPlaceholder = typeof trimmed === 'string' && isMissing(trimmed);
+    if (typeof trimmed === 'string') {
+      this.#hasTexts ||= typeof key === 'string' && !isPlaceholder;
+      const known = this.#findText(trimmed);
+      if (known !== undefined && typeof key === 'number') this.#known.set(key, known);
+      if (known !== undefined) return known;
+    }
     // Placeholders have few spellings, and a hash would not show that the value is missing.
-    if (this.texts.length > MAX_DISTINCT && !isMissing(trimmed)) return this.texts[MAX_DISTINCT]!;
+    if (this.texts.length > MAX_DISTINCT && !isPlaceholder) return this.texts[MAX_DISTINCT]!;
     const isFull = this.texts.length === MAX_DISTINCT;
     if (isFull) this.format = this.#finalReading();
     else if (this.#isCompact && (this.texts.length === MAX_DISTINCT_IF_WIDE || this.#startsWithMeasurements())) {
@@ -164,13 +229,21 @@ export class Column {
       this.#becomeNumbers(this.format);
       return null;
     }
-    const text = { text: isFull ? OTHERS : trimmed, place, cells: 0, code: this.texts.length };
+    const text = new DistinctValue(isFull ? OTHERS : trimmed, this.texts.length, this, this.count);
     if (text.code === 256) this.#codes = Uint16Array.from(this.#codes);
     this.texts.push(text);
-    if (isFull) return this.#learn(cell, place);
+    if (isFull) return this.#learn(key);
     this.#known.set(trimmed, text);
-    if (cell !== trimmed) this.#known.set(cell, text);
+    if (key !== trimmed) this.#known.set(key, text);
     return text;
+  }
+
+  #findText(text: string): DistinctValue | undefined {
+    for (; this.#indexed < this.texts.length; this.#indexed++) {
+      const value = this.texts[this.#indexed]!;
+      if (typeof value.key === 'number') this.#known.set(value.text, value);
+    }
+    return this.#known.get(text);
   }
 
   #startsWithMeasurements(): boolean {
@@ -188,32 +261,31 @@ export class Column {
   }
 
   #becomeNumbers(format: CellFormat): void {
-    this.stray = this.texts.find(({ text }) => !isMissingNumber(text) && Number.isNaN(parseCell(text, format))) ?? null;
-    const numbers = this.codes(({ text }) => parseCell(text, format));
-    this.#numbers = new Float64Array(Math.max(MIN_CAPACITY, 2 * this.count));
+    const numbers = this.#distinctNumbers(format);
+    this.stray = this.texts.find((value) => Number.isNaN(numbers[value.code]) && !isMissingNumber(value.text)) ?? null;
+    this.#numbers = new Float64Array(this.#codes.length);
     for (let row = 0; row < this.count; row++) {
-      this.#numbers[row] = numbers(row);
+      this.#numbers[row] = numbers[this.#codes[row]!]!;
+      if (!Number.isNaN(this.#numbers[row])) continue;
       const { text } = this.texts[this.#codes[row]!]!;
-      if (Number.isNaN(this.#numbers[row]) && !isMissing(text)) this.#storeHashes(row, text);
+      if (!isMissing(text)) this.#storeHashes(row, text);
     }
     this.#codes = new Uint8Array(0);
     this.#known.clear();
   }
-
-  #appendNumber(cell: string, format: CellFormat, place: string): void {
-    const text = cell.trim();
-    const value = parseCell(text, format);
-    if (Number.isNaN(value) && this.stray === null && !isMissingNumber(text)) {
-      this.stray = { text, place, cells: 1, code: 0 };
-    }
-    if (Number.isNaN(value) && !isMissing(text)) this.#storeHashes(this.count, text);
-    if (this.count === this.#numbers.length) this.#numbers = grown(this.#numbers);
-    this.#numbers[this.count++] = value;
-  }
 }
 
-function grown<T extends Uint8Array | Uint16Array | Uint32Array | Float64Array>(array: T): T {
-  const larger = new (array.constructor as new (length: number) => T)(2 * array.length);
-  larger.set(array);
-  return larger;
+/** Copies the numbers of `rows` that are not NaN, and returns their count. With `codes`, `numbers` has one per code. */
+function copyPresent(
+  numbers: Float64Array,
+  codes: Uint8Array | Uint16Array | null,
+  rows: Uint32Array,
+  into: Float64Array,
+): number {
+  let count = 0;
+  for (let at = 0; at < rows.length; at++) {
+    const value = numbers[codes === null ? rows[at]! : codes[rows[at]!]!]!;
+    if (!Number.isNaN(value)) into[count++] = value;
+  }
+  return count;
 }

@@ -1,7 +1,9 @@
-import { isUtf8 } from 'node:buffer';
+import { isAscii, isUtf8 } from 'node:buffer';
+import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { detectEncoding, ENCODING_HEAD_BYTES, type TextEncoding } from '../../../src/support/decode-text.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { fileChunks, unreadable } from '../read-file.ts';
 
@@ -35,15 +37,23 @@ export async function tableEncoding(file: LargeFile): Promise<TextEncoding> {
  * @throws DATA_CORRUPT
  */
 export async function* fileText(file: LargeFile, encoding?: TextEncoding): AsyncGenerator<string> {
+  using progress = countProgress(`reading ${basename(file.path)}`, 'byte', isGzipped(file) ? undefined : file.size);
+  let followsAscii = false;
   let decoder: InstanceType<typeof TextDecoder> | null = null;
   try {
     for await (const bytes of fileBytes(file)) {
       decoder ??= new TextDecoder(encoding ?? detectEncoding(bytes.subarray(0, ENCODING_HEAD_BYTES)), { fatal: true });
-      const text = decoder.decode(bytes, { stream: true });
+      // After a whole character, ASCII needs no decoder, which is slower and returns strings of twice the size.
+      const text =
+        followsAscii && isAscii(bytes)
+          ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
+          : decoder.decode(bytes, { stream: true });
+      followsAscii = decoder.encoding === 'utf-8' && bytes.at(-1)! < 0x80;
       if (encoding === 'windows-1252' && UNDEFINED_BYTES.test(text)) {
         throw invalid(file, 'the file is neither Unicode nor Windows-1252');
       }
       yield text;
+      progress.advance(bytes.length);
     }
     if (decoder !== null) yield decoder.decode();
   } catch (error) {
@@ -63,8 +73,12 @@ function invalid(file: LargeFile, problem: string): Error {
 }
 
 function fileBytes(file: LargeFile): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
+  return isGzipped(file) ? gunzipped(file) : fileChunks(file);
+}
+
+function isGzipped(file: LargeFile): boolean {
   const [first, second] = file.size < 2 ? [] : file.read(0, 2);
-  return first === 0x1f && second === 0x8b ? gunzipped(file) : fileChunks(file);
+  return first === 0x1f && second === 0x8b;
 }
 
 async function* gunzipped(file: LargeFile): AsyncGenerator<Uint8Array> {

@@ -1,4 +1,4 @@
-import { evenSample } from '../sampling/even-sample.ts';
+import { evenSampleOf } from '../sampling/even-sample.ts';
 
 /** A hidden layer can learn any function of this many numbers. */
 const FEW_VALUES = 20;
@@ -46,14 +46,22 @@ export function actsAsCodes(
 /** Returns the rows of each value, in the order of the values. Returns none if a value is a fraction. */
 function groupsByInteger(valueIn: (row: number) => number, rows: Uint32Array): number[][] {
   const groups = new Map<number, number[]>();
-  for (const at of evenSample(rows.length, MAX_ROWS)) {
-    const value = valueIn(rows[at]!);
+  for (const row of sampleOf(rows)) {
+    const value = valueIn(row);
     if (Number.isNaN(value)) continue;
     if (!Number.isInteger(value)) return [];
     if (!groups.has(value)) groups.set(value, []);
-    groups.get(value)!.push(rows[at]!);
+    groups.get(value)!.push(row);
   }
   return Array.from(Float64Array.from(groups.keys()).sort(), (value) => groups.get(value)!);
+}
+
+/** Drawing the sample takes longer than finding the first fraction, so all columns share it. */
+const samples = new WeakMap<Uint32Array, Uint32Array>();
+
+function sampleOf(rows: Uint32Array): Uint32Array {
+  if (!samples.has(rows)) samples.set(rows, evenSampleOf(rows, MAX_ROWS));
+  return samples.get(rows)!;
 }
 
 /** The mean of some numbers, and the variance of that mean. */

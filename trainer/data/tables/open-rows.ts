@@ -4,7 +4,8 @@ import type { DataLoss } from '../data-loss.ts';
 import { openExisting, unreadable } from '../read-file.ts';
 import { JSON_NAME, openRecords } from '../records/open-records.ts';
 import { recordRows } from '../records/record-rows.ts';
-import type { TableRows } from './table-rows.ts';
+import { readBatches, rowReader, TextCells } from './row-batches.ts';
+import type { Cells, TableRows } from './table-rows.ts';
 
 /** Opens a CSV, Parquet, JSON or .xlsx file. The format is detected from the content. Throws DATA_CORRUPT. */
 export async function openRows(file: LargeFile): Promise<TableRows> {
@@ -49,7 +50,7 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
       const all = [...losses.values()].flat();
       return all.map((loss) => (loss.unit === 'row' ? { ...loss, total: Math.max(total, loss.total) } : loss));
     },
-    async read(take, options) {
+    read: rowReader(async (take, options) => {
       let wantsMore = true;
       total = 0;
       for (const path of paths) {
@@ -57,11 +58,15 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
         requireSameColumns(path, dataColumns(shard), paths[0]!, expected);
         const select = selector(shard, first.names);
         const suffix = shard === first ? '' : ` of ${basename(path)}`;
-        await shard.read((cells, place) => {
-          total++;
-          wantsMore = take(select(cells), place + suffix, path);
-          return wantsMore;
-        }, options);
+        await readBatches(
+          shard,
+          ({ columns, rows, placeOf }) => {
+            total += rows.length;
+            wantsMore = take({ columns: select(columns), rows, shard: path, placeOf: (row) => placeOf(row) + suffix });
+            return wantsMore;
+          },
+          options,
+        );
         for (const note of shard.notes) laterNotes.add(note);
         // All shards have the same columns.
         losses.set(
@@ -70,7 +75,7 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
         );
         if (!wantsMore) return;
       }
-    },
+    }),
   };
 }
 
@@ -78,11 +83,11 @@ function dataColumns({ names, indexColumns = [] }: TableRows): string[] {
   return names.filter((_, at) => !indexColumns.includes(at));
 }
 
-/** Picks the named cells out of a shard's row. */
-function selector(shard: TableRows, names: readonly string[]): (cells: readonly string[]) => string[] {
+/** Picks the named columns out of a shard's. Those that it lacks are empty. */
+function selector(shard: TableRows, names: readonly string[]): (columns: readonly Cells[]) => Cells[] {
   const positions = new Map(shard.names.map((name, at) => [name, at]));
   const picked = names.map((name) => positions.get(name) ?? -1);
-  return (cells) => picked.map((at) => cells[at] ?? '');
+  return (columns) => picked.map((at) => columns[at] ?? new TextCells([], 0));
 }
 
 function requireSameColumns(path: string, names: readonly string[], first: string, expected: readonly string[]): void {

@@ -1,34 +1,20 @@
-import Papa from 'papaparse';
 import type { MurmurError } from '../../../src/support/errors.ts';
 import { unreadable } from '../read-file.ts';
 import { isMissing, isMissingNumber } from './cells.ts';
+import { type Delimiters, RowSplitter } from './row-splitter.ts';
 
-/** The cell and line delimiters of a text table. */
-export interface Delimiters {
-  readonly separator: string;
-  readonly newline: '\n' | '\r';
-}
-
-export interface ParsedRows {
+export interface ParsedRows extends Pick<RowSplitter, 'badQuote'> {
   readonly rows: string[][];
-  /** The offset in the text at which the next row starts. */
-  readonly end: number;
-  /** The row and text offset of the first malformed quote, if any. */
-  readonly badQuote: { readonly row: number; readonly index: number } | null;
 }
 
 /** Parses the rows in `text`. Unless `whole` is true, the last row may be incomplete and is left unparsed. */
-export function parseRows(text: string, { separator, newline }: Delimiters, whole: boolean): ParsedRows {
-  const { data, meta, errors } = new Papa.Parser({ delimiter: separator, newline }).parse(text, 0, !whole);
-  const rows = data as string[][];
-  if (newline === '\n') for (const row of rows) withoutReturn(row);
-  return { rows, end: meta.cursor, badQuote: (errors as ParsedRows['badQuote'][])[0] ?? null };
-}
-
-/** Removes the carriage return that a Windows line ending leaves in the last cell. */
-function withoutReturn(row: string[]): void {
-  const last = row.at(-1)!;
-  if (last.endsWith('\r')) row[row.length - 1] = last.slice(0, -1);
+export function parseRows(text: string, delimiters: Delimiters, whole: boolean): ParsedRows {
+  const splitter = new RowSplitter(delimiters);
+  splitter.split(text, whole);
+  return {
+    rows: Array.from({ length: splitter.count }, (_, row) => splitter.cellsIn(row)),
+    badQuote: splitter.badQuote,
+  };
 }
 
 export function misquoted(file: string, line: number): MurmurError {

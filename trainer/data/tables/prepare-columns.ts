@@ -1,9 +1,11 @@
 import { configError, type MurmurError } from '../../../src/support/errors.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { DataLoss } from '../data-loss.ts';
 import { unreadable } from '../read-file.ts';
 import { type CellFormat, isMissing, isMissingNumber } from './cells.ts';
-import { type Column, type DistinctValue, MAX_DISTINCT } from './column.ts';
+import { type Column, MAX_DISTINCT } from './column.ts';
 import type { ColumnSummary, ColumnType } from './column-types.ts';
+import type { DistinctValue } from './distinct-value.ts';
 import { droppedColumns } from './dropped-columns.ts';
 import { type FileColumns, inferFormat, requireNumbers, unitOf } from './infer-format.ts';
 import { actsAsCodes, type TargetDistance } from './integer-codes.ts';
@@ -91,7 +93,9 @@ function inferColumns(known: KnownRows, types: ColumnTypesByPosition): PreparedC
   const decisions = new Map<Column, Decision>();
   // Each time pandas or R reads a table and saves it again, the table gains another leading index.
   let leadingIndexes = 0;
+  using progress = countProgress('preparing the table', 'column', table.columns.length);
   for (const [position, column] of table.columns.entries()) {
+    progress.advance();
     if (column === target) continue;
     const mayBeIndex = position === leadingIndexes && table.columns.length - position > 2;
     const decision = decide(known, column, types.get(position), mayBeIndex);
@@ -147,7 +151,8 @@ export function inputSummary(encodings: readonly PreparedColumn[]): ColumnSummar
 
 /** Whether a column holds codes: strings of digits, some of which have a leading zero. */
 export function hasLeadingZeros({ texts }: Column): boolean {
-  const isCode = ({ text }: DistinctValue) => /^0\d+(-\d{4})?$/.test(text) && /[1-9]/.test(text);
+  const isCode = ({ key }: DistinctValue) =>
+    typeof key === 'string' && /^0\d+(-\d{4})?$/.test(key) && /[1-9]/.test(key);
   return texts.some(isCode) && !texts.some(({ text }) => /^[-+]\d|\d[.,]\d/.test(text));
 }
 
@@ -181,8 +186,7 @@ function decide(known: KnownRows, column: Column, type: ColumnType | undefined, 
 function withCodes(known: KnownRows, column: Column, format: CellFormat, numbers: Decision): Decision {
   const { table, column: target, rows, distance } = known;
   const isCopy = (row: number, other: number) =>
-    table.columns.length > 2 &&
-    table.columns.every((each) => each === target || each.cellAt(row) === each.cellAt(other));
+    table.columns.length > 2 && table.columns.every((each) => each === target || each.isSameIn(row, other));
   if ('dropped' in numbers || !actsAsCodes(column.numbers(format), rows, distance, isCopy)) return numbers;
   const codes = categoriesOf(known, column);
   if ('dropped' in codes) return numbers;
@@ -195,7 +199,7 @@ function withCodes(known: KnownRows, column: Column, format: CellFormat, numbers
 
 function numbersOf(known: KnownRows, column: Column, format: CellFormat | null): Decision {
   const { table, rows } = known;
-  const spread = format === null ? null : spreadOf(column.numbers(format), rows);
+  const spread = format === null ? null : spreadOf(column.presentNumbers(format, rows), rows.length);
   if (format === null || spread === null) return { type: 'empty', dropped: 'is empty' };
   const { mean, deviation, missing, maxDeviations } = spread;
   if (!Number.isFinite(deviation)) {
@@ -280,8 +284,6 @@ function isFreeText(present: readonly DistinctValue[]): boolean {
 
 /** Returns the distinct values that occur in `rows`. */
 export function textsIn(column: Column, rows: Uint32Array): DistinctValue[] {
-  const seen = new Uint8Array(column.texts.length);
-  const codeOf = column.codes(({ code }) => code);
-  for (const row of rows) seen[codeOf(row)] = 1;
-  return column.texts.filter(({ code }) => seen[code] === 1);
+  const counts = column.tally(rows);
+  return column.texts.filter(({ code }) => counts[code]! > 0);
 }

@@ -1,37 +1,11 @@
 import { unreadable } from '../read-file.ts';
+import { firstRows } from '../sampling/row-numbers.ts';
 import { Column, type ColumnContext } from './column.ts';
 import { type FileColumns, storageFormat, unambiguousFormat } from './infer-format.ts';
+import { readBatches } from './row-batches.ts';
+import { RowPlaces } from './row-places.ts';
 import { MAX_TEXT_LENGTH } from './table-preparation.ts';
-import type { TableRows } from './table-rows.ts';
-
-/** Stores the location of each row in its file, such as "line 12". Consecutive line numbers are run-length encoded. */
-class RowPlaces {
-  readonly #runs: { row: number; prefix: string; first: number; suffix: string }[] = [];
-  #count = 0;
-
-  push(place: string): void {
-    const row = this.#count++;
-    if (this.#runs.length > 0 && this.#format(this.#runs.length - 1, row) === place) return;
-    const [, prefix = place, digits, suffix = ''] = /^(.*\b(?:line|row) )(\d+)(.*)$/s.exec(place) ?? [];
-    this.#runs.push({ row, prefix, first: Number(digits), suffix });
-  }
-
-  at(row: number): string {
-    let low = 0;
-    let high = this.#runs.length - 1;
-    while (low < high) {
-      const middle = (low + high + 1) >> 1;
-      if (this.#runs[middle]!.row <= row) low = middle;
-      else high = middle - 1;
-    }
-    return this.#format(low, row);
-  }
-
-  #format(run: number, row: number): string {
-    const { row: start, prefix, first, suffix } = this.#runs[run]!;
-    return Number.isNaN(first) ? prefix : `${prefix}${first + row - start}${suffix}`;
-  }
-}
+import type { RowBatch, TableRows } from './table-rows.ts';
 
 /** Tables with more columns store numbers compactly. */
 const WIDE_COLUMNS = 256;
@@ -46,11 +20,8 @@ export interface ReadColumns extends FileColumns {
  *
  * @param target the position of a column that may hold classes
  */
-export async function readColumns(
-  file: string,
-  { names, separator, indexColumns, read }: TableRows,
-  target?: number,
-): Promise<ReadColumns> {
+export async function readColumns(file: string, rows: TableRows, target?: number): Promise<ReadColumns> {
+  const { names, separator, indexColumns } = rows;
   requireStorable(file, names);
   const columns: Column[] = [];
   const table: FileColumns = { file, columns, separator };
@@ -65,14 +36,25 @@ export async function readColumns(
     const isCompact = names.length > WIDE_COLUMNS && at !== target;
     columns.push(new Column(name, context, { isIndex: indexes.has(at), isCompact }));
   }
-  let count = 0;
-  await read((cells, place) => {
-    count++;
-    places.push(place);
-    for (let at = 0; at < columns.length; at++) columns[at]!.append(cells[at]!, place);
+  await readBatches(rows, (batch) => {
+    places.append(batch);
+    appendBatch(columns, batch);
     return true;
   });
-  return { ...table, rows: new Uint32Array(count).map((_, row) => row) };
+  return { ...table, rows: firstRows(places.count) };
+}
+
+/**
+ * Appends a batch one column at a time. A column that fills up may infer its format from the others, so all columns
+ * reach that row together. Otherwise the result would depend on where batches end.
+ */
+function appendBatch(columns: readonly Column[], { rows, columns: cells }: RowBatch): void {
+  for (let from = 0; from < rows.length;) {
+    const room = columns.reduce((least, column) => Math.min(least, column.room), rows.length);
+    const part = rows.subarray(from, from + Math.max(1, room));
+    for (let at = 0; at < columns.length; at++) columns[at]!.append(cells[at]!, part);
+    from += part.length;
+  }
 }
 
 function requireStorable(file: string, names: readonly string[]): void {

@@ -1,6 +1,7 @@
 import { configError } from '../../../src/support/errors.ts';
 import { formatList, formatQuantity } from '../../../src/support/format.ts';
 import { type DataLoss, requireSmallLosses } from '../data-loss.ts';
+import { rowsWhere } from '../sampling/row-numbers.ts';
 import { isMissingNumber } from './cells.ts';
 import type { FilePart } from './labeled-rows.ts';
 import { classFinder, type Target, targetReader } from './table-target.ts';
@@ -9,7 +10,7 @@ import { quoted } from './wording.ts';
 /** Returns what a file loses, with the rows whose target is not a number. Throws DATA_MISSING if it is too much. */
 export function lossesOf({ table, column, rows, labeled, losses }: FilePart, target: Target): DataLoss[] {
   const valueIn = targetReader(table, column, target);
-  const skipped = rows.filter((row) => Number.isNaN(valueIn(row)));
+  const skipped = rowsWhere(rows, (row) => Number.isNaN(valueIn(row)));
   const unparsed = {
     count: skipped.length,
     total: rows.length === labeled ? (losses[0]?.total ?? labeled) : rows.length,

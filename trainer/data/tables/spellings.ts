@@ -8,11 +8,12 @@ interface Spelling {
 
 /** A column is treated as a case-sensitive alphabet if this many single letters occur in both upper and lower case. */
 const MIN_LETTER_PAIRS = 5;
-const PLAIN_ASCII = /^[!-~]*$/;
+/** Matches all but printable ASCII with single spaces between its words. */
+const IRREGULAR = /[^ -~]|^ | $| {2}/;
 
 /** Normalizes the Unicode form and whitespace of a text, and removes soft hyphens and zero-width spaces. */
 export function normalized(text: string): string {
-  if (PLAIN_ASCII.test(text)) return text;
+  if (!IRREGULAR.test(text)) return text;
   return text
     .normalize('NFKC')
     .replace(/[\u00ad\u200b\u200e\u200f\u2060\ufeff]/g, '')

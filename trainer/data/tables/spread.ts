@@ -28,34 +28,24 @@ export interface Spread extends Moments {
   readonly missing: boolean;
 }
 
-/** Returns the values in `rows`, without the missing ones. */
-export function presentValues(valueAt: (row: number) => number, rows: Uint32Array): Float64Array {
-  const values = new Float64Array(rows.length);
-  let count = 0;
-  for (const row of rows) {
-    const value = valueAt(row);
-    if (!Number.isNaN(value)) values[count++] = value;
-  }
-  return values.subarray(0, count);
+export function momentsOf(values: Float64Array): Moments {
+  const mean = meanOf(values);
+  return { mean, deviation: Math.sqrt(squaredDistances(values, mean) / values.length) };
 }
 
-export function momentsOf(values: Float64Array): Moments {
-  let sum = 0;
-  for (const value of values) sum += value;
-  const mean = sum / values.length;
-  let squares = 0;
-  for (const value of values) squares += (value - mean) ** 2;
-  return { mean, deviation: Math.sqrt(squares / values.length) };
+export function meanOf(values: Float64Array): number {
+  return sumOf(values) / values.length;
 }
 
 /**
  * The statistics of a column, or null if it has no values. Isolated outliers are excluded, because a single one would
  * otherwise compress all other values into a point.
+ *
+ * @param cells the number of values, including the missing ones
  */
-export function spreadOf(valueAt: (row: number) => number, rows: Uint32Array): Spread | null {
-  const values = presentValues(valueAt, rows);
+export function spreadOf(values: Float64Array, cells: number): Spread | null {
   if (values.length === 0) return null;
-  const missing = values.length < rows.length;
+  const missing = values.length < cells;
   const all = describe(values);
   // This check avoids the sort for most columns. Outliers either stand out or inflate the standard deviation.
   const isOrdinary = all.maxDeviations < MIN_CLIP_DEVIATIONS && all.meanDeviations > 0.6;
@@ -79,14 +69,39 @@ export function clipped(value: number, limit: number): number {
 
 function describe(values: Float64Array): Moments & { maxDeviations: number; meanDeviations: number } {
   const { mean, deviation } = momentsOf(values);
-  let greatest = 0;
+  return {
+    mean,
+    deviation,
+    maxDeviations: greatestDistance(values, mean) / deviation,
+    meanDeviations: totalDistance(values, mean) / values.length / deviation,
+  };
+}
+
+// Each of these loops has a function of its own. V8 discards the optimized code of a long loop when it reaches
+// statements that have not run before.
+
+function sumOf(values: Float64Array): number {
   let sum = 0;
-  for (const value of values) {
-    const distance = Math.abs(value - mean);
-    greatest = Math.max(greatest, distance);
-    sum += distance;
-  }
-  return { mean, deviation, maxDeviations: greatest / deviation, meanDeviations: sum / values.length / deviation };
+  for (let at = 0; at < values.length; at++) sum += values[at]!;
+  return sum;
+}
+
+function totalDistance(values: Float64Array, center: number): number {
+  let sum = 0;
+  for (let at = 0; at < values.length; at++) sum += Math.abs(values[at]! - center);
+  return sum;
+}
+
+function squaredDistances(values: Float64Array, center: number): number {
+  let sum = 0;
+  for (let at = 0; at < values.length; at++) sum += (values[at]! - center) ** 2;
+  return sum;
+}
+
+function greatestDistance(values: Float64Array, center: number): number {
+  let greatest = 0;
+  for (let at = 0; at < values.length; at++) greatest = Math.max(greatest, Math.abs(values[at]! - center));
+  return greatest;
 }
 
 function withoutOutliers(values: Float64Array): Float64Array {

@@ -1,12 +1,14 @@
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { DataFields } from '../data-source.ts';
 import { type Reference, unknownClass } from '../reference.ts';
+import { firstRows } from '../sampling/row-numbers.ts';
 import { type CellFormat, POINT, parseCell } from './cells.ts';
 import { Column } from './column.ts';
 import { type ColumnType, positionFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
 import { type FileColumns, inferFormat, majorityFormat, requireNumbers } from './infer-format.ts';
 import type { TargetDistance } from './integer-codes.ts';
 import { hasLeadingZeros, textsIn } from './prepare-columns.ts';
+import { TextCells } from './row-batches.ts';
 import { countsRows, isNamedIndex } from './row-index.ts';
 import { mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';
@@ -75,7 +77,7 @@ export function targetColumn(
 
 function looksLikeIndex({ names, head }: TableRows, at: number): boolean {
   const column = new Column(names[at]!, { inferFormat: () => null, unambiguousFormat: () => null, placeOf: () => '' });
-  for (const cells of head.slice(0, SAMPLED_ROWS)) column.append(cells[at] ?? '', '');
+  column.append(new TextCells(head, at), firstRows(Math.min(head.length, SAMPLED_ROWS)));
   return isNamedIndex(column) || (column.count >= MIN_COUNTED_ROWS && countsRows(column));
 }
 
@@ -143,7 +145,7 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
   }
   const classes = numberClasses(files, format, task);
   if (classes !== null && classes.length > 1) return { classes, scale: null };
-  const spread = spreadOf(column.numbers(format), train);
+  const spread = spreadOf(column.presentNumbers(format, train), train.length);
   if (spread === null || spread.deviation === 0) {
     throw refuse(`is ${quoted(column.cellAt(train[0]!))} in every row that was read`, constantHint);
   }

@@ -5,6 +5,7 @@ import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../images/pixel-dataset.ts';
 import { unreadable } from '../read-file.ts';
 import { describeReference, type Reference } from '../reference.ts';
+import { firstRows, integersOf, rowsWhere } from '../sampling/row-numbers.ts';
 import type { Column } from './column.ts';
 import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
 import { droppedColumns } from './dropped-columns.ts';
@@ -149,7 +150,7 @@ function requireNoLostCategories(site: LabeledRows, shared: readonly ColumnSumma
 /** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
 function numericTarget({ table, column, rows }: LabeledRows, scale: NonNullable<Target['scale']>): NumberColumn {
   const format = majorityFormat(column, table)!;
-  const { maxDeviations } = spreadOf(column.numbers(format), rows)!;
+  const { maxDeviations } = spreadOf(column.presentNumbers(format, rows), rows.length)!;
   return { kind: 'number', name: column.name, ...scale, missing: false, maxDeviations, unit: unitOf(column, format) };
 }
 
@@ -168,8 +169,8 @@ function targetSummary(name: string, { classes }: Target, numeric: NumberColumn 
 function distinctFiles(train: FilePart, test: FilePart): FilePart[] {
   if (train.table !== test.table) return [train, test];
   const isUsed = new Uint8Array(train.column.count);
-  for (const { rows } of [train, test]) for (const row of rows) isUsed[row] = 1;
-  return [{ ...train, rows: Uint32Array.from(isUsed.keys()).filter((row) => isUsed[row] === 1) }];
+  for (const { rows } of [train, test]) for (let at = 0; at < rows.length; at++) isUsed[rows[at]!] = 1;
+  return [{ ...train, rows: rowsWhere(firstRows(isUsed.length), (row) => isUsed[row] === 1) }];
 }
 
 function imageDataset(
@@ -184,7 +185,7 @@ function imageDataset(
     return {
       file: part.table.file,
       pixels: pixelsOf(pixelColumns(part, dropped), part.rows),
-      labels: Int32Array.from(part.rows, labelIn),
+      labels: integersOf(part.rows, labelIn),
     };
   };
   return pixelDataset(table.name, [side, side], target.classes!, partOf(train), partOf(test));
@@ -203,9 +204,9 @@ function pixelColumns({ table, column }: LabeledRows, dropped: ReadonlySet<strin
 function rowSplit({ table, column, rows: all }: LabeledRows, write: RowWriter, target: Target, limit: number): Split {
   const valueIn = targetReader(table, column, target);
   // Skip rows whose target cannot be parsed, such as "unknown" in a numeric column.
-  const rows = all.filter((row) => !Number.isNaN(valueIn(row)));
+  const rows = rowsWhere(all, (row) => !Number.isNaN(valueIn(row)));
   const read: Split['read'] = (index, into, offset) => write(rows[index]!, into, offset);
-  if (target.classes !== null) return { count: rows.length, labels: Int32Array.from(rows, valueIn), read };
+  if (target.classes !== null) return { count: rows.length, labels: integersOf(rows, valueIn), read };
   return {
     count: rows.length,
     labels: null,

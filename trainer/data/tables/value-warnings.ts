@@ -1,16 +1,11 @@
+import { countProgress } from '../../../src/support/progress.ts';
+import { rowsWhere } from '../sampling/row-numbers.ts';
 import { type CellFormat, isMissing, isMissingNumber, parseCell } from './cells.ts';
 import type { Column } from './column.ts';
 import { columnFinder } from './column-types.ts';
 import { type FileColumns, majorityFormat, unitOf } from './infer-format.ts';
 import { textsIn } from './prepare-columns.ts';
-import {
-  clipLimit,
-  MIN_CLIP_DEVIATIONS,
-  MIN_OUTLIER_DEVIATIONS,
-  momentsOf,
-  presentValues,
-  rangeLimit,
-} from './spread.ts';
+import { clipLimit, MIN_CLIP_DEVIATIONS, MIN_OUTLIER_DEVIATIONS, meanOf, momentsOf, rangeLimit } from './spread.ts';
 import type { CategoryColumn, HashedColumn, NumberColumn, PreparedColumn } from './table-preparation.ts';
 import { categoryReader } from './table-samples.ts';
 import { examples, quoted, statistics, truncated } from './wording.ts';
@@ -40,7 +35,9 @@ export function valueWarnings(
   rows: Uint32Array,
 ): string[] {
   const find = columnFinder(table.columns);
+  using progress = countProgress('checking the table', 'column', columns.length);
   const warnings = columns.flatMap((prepared) => {
+    progress.advance();
     const column = find(prepared.name)!;
     return problemsOf(table, column, prepared, rows).map((problem) => columnWarning(table, column, problem));
   });
@@ -75,13 +72,18 @@ function countRows(rows: Uint32Array, matches: (row: number) => number): number 
   return rows.reduce((count, row) => count + matches(row), 0);
 }
 
+function countBeyond(values: Float64Array, center: number, distance: number): number {
+  let count = 0;
+  for (let at = 0; at < values.length; at++) if (Math.abs(values[at]! - center) > distance) count++;
+  return count;
+}
+
 function categoryProblems(column: Column, prepared: CategoryColumn, rows: Uint32Array): string[] {
   const inputAt = categoryReader(column, prepared);
   const unseen = new Set<string>();
   let unseenCount = 0;
   let missingCount = 0;
-  for (const row of rows) {
-    if (inputAt(row) >= 0) continue;
+  for (const row of rowsWhere(rows, (row) => inputAt(row) < 0)) {
     const text = column.cellAt(row);
     if (isMissing(text)) missingCount++;
     else {
@@ -100,9 +102,9 @@ function categoryProblems(column: Column, prepared: CategoryColumn, rows: Uint32
 function hashedProblems(column: Column, prepared: HashedColumn, rows: Uint32Array): string[] {
   const hashIn = column.hashes(prepared.caseSensitive);
   const known = new Set(prepared.hashes);
-  const filled = rows.filter((row) => hashIn(row) !== null);
+  const filled = rowsWhere(rows, (row) => hashIn(row) !== null);
   const gaps = unexpectedGaps(prepared.missing ? 0 : rows.length - filled.length, rows);
-  const unseen = prepared.buckets > 0 ? [] : filled.filter((row) => !known.has(hashIn(row)!));
+  const unseen = prepared.buckets > 0 ? [] : rowsWhere(filled, (row) => !known.has(hashIn(row)!));
   if (unseen.length === 0) return gaps;
   const found = `${share(unseen.length, rows)} not among the ${known.size} known categories`;
   return [`${found}, such as the one at ${column.placeOf(unseen[0]!)}; the model ignores such values`, ...gaps];
@@ -119,7 +121,7 @@ function numberProblems(
   rows: Uint32Array,
   effect = prepared.missing ? 'read as missing' : 'replaced by the mean',
 ): string[] {
-  const values = format === null ? new Float64Array(0) : presentValues(column.numbers(format), rows);
+  const values = format === null ? new Float64Array(0) : column.presentNumbers(format, rows);
   const problems = [gapProblem(column, format, prepared, rows, rows.length - values.length, effect)];
   if (format !== null && values.length > 0) {
     problems.push(rangeProblem(column, format, prepared, rows, values) ?? mixedPercentProblem(column, format, rows));
@@ -154,8 +156,7 @@ function rangeProblem(
   values: Float64Array,
 ): string | null {
   const { mean, deviation, maxDeviations } = prepared;
-  const beyond = (deviations: number) =>
-    values.reduce((count, value) => count + Number(Math.abs(value - mean) > deviations * deviation), 0);
+  const beyond = (deviations: number) => countBeyond(values, mean, deviations * deviation);
   const describe = (count: number, what: string, hint: string) => {
     const { text, place } = column.extremeCell(format, mean, rows)!;
     const limit = clipLimit(maxDeviations);
@@ -199,22 +200,22 @@ function unitFactor(
   values: Float64Array,
   hasNewPercentSign: boolean,
 ): number | null {
-  const moments = momentsOf(values);
-  const factor = moments.mean / mean;
-  if (!(factor > 0) || Math.abs(moments.mean - mean) < deviation / 2) return null;
+  const ownMean = meanOf(values);
+  const factor = ownMean / mean;
+  if (!(factor > 0) || Math.abs(ownMean - mean) < deviation / 2) return null;
   if (hasNewPercentSign && factor < 0.1) return factor;
   const magnitude = Math.max(factor, 1 / factor);
   // A few values suffice for a factor such as that between grams and kilograms.
   if (magnitude < MIN_UNIT_FACTOR || values.length < (magnitude > 50 ? MIN_SHIFTED_VALUES : MIN_RESCALED_VALUES))
     return null;
-  if (magnitude < 5 && Math.abs(moments.mean - mean) < deviation) return null;
-  const agreement = moments.deviation / deviation / factor;
+  if (magnitude < 5 && Math.abs(ownMean - mean) < deviation) return null;
+  const agreement = momentsOf(values).deviation / deviation / factor;
   const tolerance = magnitude > 50 ? 5 : 1.4;
   return agreement < tolerance && agreement > 1 / tolerance ? factor : null;
 }
 
 function mixedPercentProblem(column: Column, format: CellFormat, rows: Uint32Array): string | null {
-  if (column.format !== null || !column.texts.some(({ text }) => text.endsWith('%'))) return null;
+  if (column.format !== null || !column.texts.some(({ isPercentage }) => isPercentage)) return null;
   const isBare = (text: string) => !text.endsWith('%') && Math.abs(parseCell(text, format)) > 1;
   const bare = textsIn(column, rows).find(({ text }) => isBare(text));
   if (bare === undefined) return null;
