@@ -1,3 +1,4 @@
+import { countProgress } from '../../../src/support/progress.ts';
 import type { Reference } from '../reference.ts';
 import type { ImageListing } from './image-folder.ts';
 import { imageFormat } from './image-formats.ts';
@@ -43,9 +44,11 @@ export function detectRendering(sample: readonly ImageFile[], reader: Pick<Image
   const silent = { disk: reader.disk, decode, skipped: new SkippedFiles() };
   const statistics: ImageStatistics[] = [];
   let pixels = 0;
+  using progress = countProgress('inspecting the images', 'image');
   for (const [step, file] of sample.entries()) {
     if (step >= FIRST_SAMPLE && (statistics.length === 0 || pixels > MAX_SAMPLED_PIXELS)) break;
     const image = openImage(file, silent);
+    progress.advance();
     if (image === null) continue;
     const { width, height, peak, foreground } = image;
     pixels += width * height;

@@ -1,5 +1,6 @@
 import { extname, join, sep } from 'node:path';
 import { configError, MurmurError } from '../../../src/support/errors.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { Disk, FolderEntry } from '../../../src/system/disk.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
 import { requireNoBrokenLinks } from '../discovery/linked-files.ts';
@@ -171,10 +172,12 @@ class Lister {
       'data.path',
       links.map(({ name }) => join(path, name)),
     );
+    using progress = countProgress('listing the images', 'folder', foldersOf(entries).length);
     for (const { name, kind } of entries) {
       if (kind === 'folder') {
         const files: Omit<ImageFile, 'label'>[] = [];
         const others = await this.#collect(join(path, name), files, 0);
+        progress.advance();
         // An empty folder is a class whose images are elsewhere. A folder with only other files is not a class.
         if (files.length > 0 || others === 0) classes.push({ name: name.normalize('NFC'), files });
         else this.#skipped.add('folders without a supported image', name);

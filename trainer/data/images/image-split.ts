@@ -1,6 +1,7 @@
 import type { Split } from '../dataset.ts';
 import { type Image, withChannels } from './image.ts';
 import type { CheckedImages } from './image-check.ts';
+import { writeNormalized } from './normalization.ts';
 import { resized } from './resize.ts';
 
 /**
@@ -41,16 +42,17 @@ export class ImageSplit implements Split {
   }
 
   read(index: number, into: Float32Array, offset: number): void {
-    const { channels, numbers } = this.#form;
-    const pixels = this.#pixelsOf(this.#places[index]!);
-    for (let channel = 0; channel < channels; channel++) {
-      const ofChannel = numbers[channel]!;
-      for (let at = channel; at < pixels.length; at += channels) into[offset + at] = ofChannel[pixels[at]!]!;
-    }
+    writeNormalized(this.#pixelsOf(this.#places[index]!), this.#form.numbers, into, offset);
   }
 
   #pixelsOf(place: number): Uint8Array {
-    return this.#kept.get(place) ?? this.#keep(place, this.#images.openOrReplace(place));
+    return this.#kept.get(place) ?? this.#keep(place, this.#thumbnail(place) ?? this.#images.openOrReplace(place));
+  }
+
+  #thumbnail(place: number): Image | undefined {
+    const { height, width, channels } = this.#form;
+    const image = this.#images.thumbnail(place);
+    return image?.height === height && image.width === width && image.channels === channels ? image : undefined;
   }
 
   #keep(place: number, image: Image): Uint8Array {

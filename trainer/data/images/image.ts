@@ -7,6 +7,8 @@ export interface Image {
   readonly pixels: Uint8Array;
 }
 
+export type ImageSize = Pick<Image, 'width' | 'height'>;
+
 /** The maximum number of pixels in an image. It exceeds the default resolution of phones, and takes 200 MB as RGB. */
 export const MAX_PIXELS = 2 ** 26;
 
@@ -33,12 +35,14 @@ export function withChannels(image: Image, channels: 1 | 3): Image {
   if (image.channels === channels) return image;
   const { pixels: from, width, height } = image;
   const pixels = new Uint8Array(width * height * channels);
-  for (let pixel = 0; pixel < width * height; pixel++) {
-    if (channels === 3) pixels.fill(from[pixel]!, 3 * pixel, 3 * pixel + 3);
-    else
-      pixels[pixel] = Math.round(
-        0.299 * from[3 * pixel]! + 0.587 * from[3 * pixel + 1]! + 0.114 * from[3 * pixel + 2]!,
-      );
+  if (channels === 3) {
+    for (let pixel = 0, to = 0; pixel < from.length; pixel++, to += 3) {
+      pixels[to] = pixels[to + 1] = pixels[to + 2] = from[pixel]!;
+    }
+  } else {
+    for (let pixel = 0, at = 0; pixel < pixels.length; pixel++, at += 3) {
+      pixels[pixel] = Math.round(0.299 * from[at]! + 0.587 * from[at + 1]! + 0.114 * from[at + 2]!);
+    }
   }
   return { width, height, channels, pixels };
 }

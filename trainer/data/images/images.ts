@@ -1,3 +1,4 @@
+import { countProgress } from '../../../src/support/progress.ts';
 import { requireSmallLosses } from '../data-loss.ts';
 import {
   type DataFields,
@@ -17,7 +18,7 @@ import { HASHED_SAMPLES } from '../sampling/holdout-record.ts';
 import { mergeRows } from '../sampling/merge-rows.ts';
 import { describeRendering, detectRendering, renderingOf, renderingSample } from './choose-rendering.ts';
 import { imageDecoder } from './decode.ts';
-import { type Image, isGrayscale } from './image.ts';
+import { type Image, type ImageSize, isGrayscale } from './image.ts';
 import { CHECKED_IMAGES, type CheckedImages, ImageCheck } from './image-check.ts';
 import { hasImages, type ImageListing } from './image-folder.ts';
 import type { ImageFile } from './image-order.ts';
@@ -74,10 +75,11 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
   const rendering = reference === null ? detectRendering(sample, { disk, decode }) : renderingOf(reference);
   skipped.notes.push(...describeRendering(rendering));
   const check = new ImageCheck(folder, listed, { disk, decode, skipped, rendering }, [train.files, test.files]);
-  const losses = await check.run();
+  const saved = savedShape(reference);
+  const losses = await check.run(reducedSize(fields.size, saved));
   const [trainImages, testImages] = check.splits as [CheckedImages, CheckedImages];
   const inspected = { train: inspect(trainImages, folder), test: inspect(testImages, folder) };
-  const form = chooseShape(inspected, context.holdsOut, fields.size, savedShape(reference));
+  const form = chooseShape(inspected, context.holdsOut, fields.size, saved);
   const { height, width, channels } = form;
   const sampleShape = channels === 1 ? [height, width] : [height, width, channels];
   const preparation = imagePreparation(sampleShape, classes);
@@ -145,7 +147,13 @@ function inspect(images: CheckedImages, folder: string): Inspected {
   const places = Array.from({ length: INSPECTED_IMAGES }, (_, at) =>
     Math.floor((at * images.files.length) / INSPECTED_IMAGES),
   );
-  const opened = new Map([...new Set(places)].map((place) => [place, images.openOrReplace(place)]));
+  const distinct = new Set(places);
+  using progress = countProgress('inspecting the images', 'image', distinct.size);
+  const opened = new Map<number, Image>();
+  for (const place of distinct) {
+    opened.set(place, images.openOrReplace(place));
+    progress.advance();
+  }
   return { file: folder, readable: [...opened.values()], opened };
 }
 
@@ -163,13 +171,15 @@ function chooseShape(
   const channels = (saved === null ? all.every(isGrayscale) : saved[2] === 1) ? 1 : 3;
   const pixelsOf = ({ file, readable }: Inspected) => ({ file, pixels: readable.map(({ pixels }) => pixels) });
   const numbers = normalizationTables(channels, whiteLevel(pixelsOf(train), pixelsOf(test)));
-  if (saved !== null && size === undefined) return { height: saved[0], width: saved[1], channels, numbers };
   const [{ width, height }] = all as readonly [Image];
   const isOwn = all.every((each) => each.width === width && each.height === height);
-  if (size === undefined && isOwn && Math.max(width, height) <= MAX_NATIVE_SIDE)
-    return { width, height, channels, numbers };
-  const side = size ?? DEFAULT_SIDE;
-  return { width: side, height: side, channels, numbers };
+  const keepsSize = saved === null && size === undefined && isOwn && Math.max(width, height) <= MAX_NATIVE_SIDE;
+  return { ...(keepsSize ? { width, height } : reducedSize(size, saved)), channels, numbers };
+}
+
+/** Returns the input size for images that do not keep their own. */
+function reducedSize(size: number | undefined, saved: ImageSides | null): ImageSize {
+  return { height: size ?? saved?.[0] ?? DEFAULT_SIDE, width: size ?? saved?.[1] ?? DEFAULT_SIDE };
 }
 
 /** Height, width and channels. */

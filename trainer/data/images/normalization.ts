@@ -34,6 +34,20 @@ export function normalizationTables(channels: number, white: number): Float32Arr
   );
 }
 
+/** Writes the pixels of one image as the values that `tables`, one per channel, have for them. */
+export function writeNormalized(
+  pixels: Uint8Array,
+  tables: readonly Float32Array[],
+  into: Float32Array,
+  offset: number,
+): void {
+  const channels = tables.length;
+  for (let channel = 0; channel < channels; channel++) {
+    const table = tables[channel]!;
+    for (let at = channel; at < pixels.length; at += channels) into[offset + at] = table[pixels[at]!]!;
+  }
+}
+
 /** Returns the preprocessing that a model file stores for image inputs. */
 export function imagePreparation(sampleShape: readonly number[], outputs: readonly string[]): Preparation {
   const [height = 1, width = 1, channels = 1] = sampleShape;

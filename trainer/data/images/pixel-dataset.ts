@@ -1,6 +1,6 @@
 import { classificationFields, type Dataset, type Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
-import { imagePreparation, normalizationTables } from './normalization.ts';
+import { imagePreparation, normalizationTables, writeNormalized } from './normalization.ts';
 import { whiteLevel } from './pixel-range.ts';
 
 /** Concatenated 8-bit images and their labels. */
@@ -33,10 +33,8 @@ export function pixelDataset(
   const splitOf = ({ pixels, labels }: LabeledPixels): Split => ({
     count: labels.length,
     labels,
-    read: (index, into, offset) => {
-      const from = index * size;
-      for (let at = 0; at < size; at++) into[offset + at] = numbers[at % numbers.length]![pixels[from + at]!]!;
-    },
+    read: (index, into, offset) =>
+      writeNormalized(pixels.subarray(index * size, (index + 1) * size), numbers, into, offset),
   });
   return withDigest({
     name,

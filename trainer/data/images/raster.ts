@@ -35,6 +35,8 @@ export function render({ width, height, data, colorKey }: Raster, rendering: Ren
   if (stride === channels && data instanceof Uint8Array && colorKey === undefined) {
     return { width, height, channels, pixels: data };
   }
+  const colors = stride === 4 && !(data instanceof Uint16Array) ? opaqueColors(data) : null;
+  if (colors !== null) return { width, height, channels, pixels: colors };
   const { bitDepth = 16, background = WHITE } = rendering;
   const is16Bit = data instanceof Uint16Array;
   const opaque = is16Bit ? 65_535 : WHITE;
@@ -45,7 +47,7 @@ export function render({ width, height, data, colorKey }: Raster, rendering: Ren
   let max = 0;
   let hasTransparency = false;
   for (let from = 0, to = 0; from < data.length; from += stride) {
-    const isKeyed = colorKey?.every((value, channel) => data[from + channel] === value) ?? false;
+    const isKeyed = colorKey !== undefined && hasColor(data, from, colorKey);
     const alpha = isKeyed ? 0 : stride > channels ? data[from + channels]! / opaque : 1;
     hasTransparency ||= alpha < 1;
     for (let channel = 0; channel < channels; channel++) {
@@ -66,6 +68,25 @@ export function render({ width, height, data, colorKey }: Raster, rendering: Ren
     ...(is16Bit && { peak: max }),
     ...(hasTransparency && min <= max && { foreground: { min: scaled(min), max: scaled(max) } }),
   };
+}
+
+/** Returns the colors of RGBA pixels, or null unless all are opaque. */
+function opaqueColors(data: Uint8Array | Uint8ClampedArray): Uint8Array | null {
+  const colors = new Uint8Array((data.length / 4) * 3 + 1);
+  const source = new DataView(data.buffer, data.byteOffset, data.length);
+  const target = new DataView(colors.buffer);
+  for (let from = 0, to = 0; from < data.length; from += 4, to += 3) {
+    const pixel = source.getInt32(from, true);
+    if (pixel >>> 24 !== WHITE) return null;
+    // The next pixel overwrites the alpha.
+    target.setInt32(to, pixel, true);
+  }
+  return colors.subarray(0, -1);
+}
+
+function hasColor(data: Raster['data'], pixel: number, color: Uint16Array): boolean {
+  for (let channel = 0; channel < color.length; channel++) if (data[pixel + channel] !== color[channel]) return false;
+  return true;
 }
 
 /** Whether an image's foreground is indistinguishable from the given background. */

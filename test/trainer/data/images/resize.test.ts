@@ -1,4 +1,6 @@
+import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
+import { withBuild } from '../../../../src/kernels/workspace.ts';
 import type { Image } from '../../../../trainer/data/images/image.ts';
 import { resized } from '../../../../trainer/data/images/resize.ts';
 
@@ -33,3 +35,21 @@ test('an image of the right size is unchanged', () => {
   const image = gray(2, 1, 2, 3, 4);
   expect(resized(image, 2, 2)).toBe(image);
 });
+
+/** The digests of stored runs include resized images, so these hashes must never change. */
+test.each([
+  [500, 375, 3, 64, '79e3eeca837c687c'],
+  [128, 128, 3, 64, 'eba00f638f16815a'],
+  [1400, 700, 3, 20, 'b611e27ac48ee56b'],
+  [333, 517, 1, 224, 'e10a3c4a989e612e'],
+  [20, 30, 1, 64, '4a96e049c3826db9'],
+] as const)(
+  '%i x %i x %i resized to %i has the same bytes in every build',
+  async (width, height, channels, side, hash) => {
+    const pixels = new Uint8Array(width * height * channels).map((_, at) => Math.imul(at, at) >>> 7);
+    for (const build of ['avx512', 'avx2', 'wasm'] as const) {
+      const small = await withBuild(build, () => resized({ width, height, channels, pixels }, side, side));
+      expect(createHash('sha256').update(small.pixels).digest('hex').slice(0, 16)).toBe(hash);
+    }
+  },
+);

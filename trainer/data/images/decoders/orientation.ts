@@ -3,6 +3,8 @@ import type { Image } from '../image.ts';
 /** The ID of the "Orientation" tag (EXIF 2.32). */
 const ORIENTATION = 0x0112;
 const UPRIGHT = 1;
+/** A transposition reads this many rows at once, so that they stay in the cache. */
+const STRIP_COLUMNS = 64;
 
 /** Returns the EXIF orientation, from 1 (upright) to 8. Returns 1 if the block has no valid orientation. */
 export function orientationOf(exif: Uint8Array): number {
@@ -33,12 +35,21 @@ export function upright<T extends Image>(image: T, orientation: number): T {
   const isFlipped = [3, 4, 6, 7].includes(orientation);
   const [newWidth, newHeight] = isTransposed ? [height, width] : [width, height];
   const pixels = new Uint8Array(from.length);
-  let to = 0;
-  for (let row = 0; row < newHeight; row++) {
-    for (let column = 0; column < newWidth; column++) {
-      const [x, y] = isTransposed ? [row, column] : [column, row];
-      const source = (isFlipped ? height - 1 - y : y) * width + (isMirrored ? width - 1 - x : x);
-      for (let channel = 0; channel < channels; channel++) pixels[to++] = from[source * channels + channel]!;
+  const xStep = (isMirrored ? -1 : 1) * channels;
+  const yStep = (isFlipped ? -1 : 1) * width * channels;
+  const [columnStep, rowStep] = isTransposed ? [yStep, xStep] : [xStep, yStep];
+  const origin = ((isFlipped ? height - 1 : 0) * width + (isMirrored ? width - 1 : 0)) * channels;
+  for (let left = 0; left < newWidth; left += STRIP_COLUMNS) {
+    const columns = Math.min(STRIP_COLUMNS, newWidth - left);
+    for (let row = 0; row < newHeight; row++) {
+      let source = origin + row * rowStep + left * columnStep;
+      let to = (row * newWidth + left) * channels;
+      for (let column = 0; column < columns; column++, source += columnStep, to += channels) {
+        pixels[to] = from[source]!;
+        if (channels === 1) continue;
+        pixels[to + 1] = from[source + 1]!;
+        pixels[to + 2] = from[source + 2]!;
+      }
     }
   }
   return { ...image, width: newWidth, height: newHeight, pixels };

@@ -1,10 +1,14 @@
-import { deflateSync, inflateSync } from 'node:zlib';
+import { constants, deflateSync, inflateSync } from 'node:zlib';
 import { convertIndexedToRgb, type DecodedPng, decode } from 'fast-png';
 import { requirePixels } from '../image.ts';
 import { type Raster, type RenderedImage, type Rendering, render, WHITE } from '../raster.ts';
 import { orientationOf, upright } from './orientation.ts';
+import { unfiltered } from './png-filters.ts';
 
 const SIGNATURE_BYTES = 8;
+/** A header can declare any size, so no more than this is allocated in advance. */
+const MAX_CHUNK_BYTES = 2 ** 24;
+const INDEXED = 3;
 const CHANNELS: Readonly<Record<number, number>> = { 0: 1, 2: 3, 3: 1, 4: 2, 6: 4 };
 
 /** Decodes a PNG file. Throws an `Error` if the file is damaged. */
@@ -16,18 +20,29 @@ export function decodePng(content: Uint8Array, rendering: Rendering): RenderedIm
   const width = view.getUint32(0);
   const height = view.getUint32(4);
   requirePixels(width, height);
-  const [depth = 0, type = 0, , , interlaced] = header.subarray(8);
-  const bytes = height * (1 + Math.ceil((width * depth * (CHANNELS[type] ?? 0)) / 8));
+  const [depth = 0, type = 0, compression, filtering, interlaced] = header.subarray(8);
+  const channels = CHANNELS[type] ?? 0;
+  const bytes = height * (1 + Math.ceil((width * depth * channels) / 8));
   const pixels = inflate(chunks.get('IDAT') ?? [], interlaced ? 2 * bytes + 64 : bytes);
   if (pixels.length < bytes) throw new Error('is truncated');
+  // Nearly all photos take this path, which is several times faster than the library.
+  const isPlain = depth === 8 && channels > 0 && type !== INDEXED && !compression && !filtering && !interlaced;
+  const hasTables = chunks.has('PLTE') || chunks.has('tRNS');
+  const data = isPlain && !hasTables ? unfiltered(pixels, height, width * channels, channels) : null;
+  const raster = data === null ? rasterOf(decode(rebuilt(content, chunks, pixels))) : { width, height, data };
+  return upright(render(raster, rendering), orientationOf(chunks.get('eXIf')?.[0] ?? new Uint8Array()));
+}
+
+/**
+ * Rebuilds a file from its inflated pixels, whose size was limited to stop decompression bombs. This also drops the
+ * metadata that cameras and editors add.
+ */
+function rebuilt(content: Uint8Array, chunks: ReadonlyMap<string, Uint8Array[]>, pixels: Uint8Array): Uint8Array {
   const needed = ['IHDR', 'PLTE', 'tRNS'].flatMap((name) =>
     (chunks.get(name) ?? []).map((data) => pngChunk(name, data)),
   );
-  // Rebuild the file from the pixels inflated above, where the size is limited to stop decompression bombs. This also
-  // drops the metadata that cameras and editors add.
   const plain = [content.subarray(0, SIGNATURE_BYTES), ...needed, pngChunk('IDAT', deflateSync(pixels, { level: 0 }))];
-  const decoded = decode(Buffer.concat([...plain, pngChunk('IEND', new Uint8Array())]));
-  return upright(render(rasterOf(decoded), rendering), orientationOf(chunks.get('eXIf')?.[0] ?? new Uint8Array()));
+  return Buffer.concat([...plain, pngChunk('IEND', new Uint8Array())]);
 }
 
 /** Groups the contents of the chunks by chunk type. Stops at the first incomplete chunk. */
@@ -59,7 +74,8 @@ export function pngChunk(name: string, data: Uint8Array): Uint8Array {
 
 function inflate(packed: readonly Uint8Array[], maxOutputLength: number): Uint8Array {
   try {
-    return inflateSync(Buffer.concat(packed), { maxOutputLength });
+    const chunkSize = Math.min(maxOutputLength + constants.Z_MIN_CHUNK, MAX_CHUNK_BYTES);
+    return inflateSync(Buffer.concat(packed), { maxOutputLength, chunkSize });
   } catch {
     throw new Error('is damaged or truncated');
   }
