@@ -1,5 +1,5 @@
 import type { LabeledPixels } from '../images/pixel-dataset.ts';
-import type { NpyArray } from './npy-array.ts';
+import type { NpyArray, Numbers } from './npy-array.ts';
 
 /** Row widths that are treated as flattened images: those of MNIST and CIFAR-10. */
 const FLAT_IMAGE_SIZES = [784, 3072];
@@ -36,6 +36,7 @@ function areBytes(values: ArrayLike<number>): boolean {
   for (let at = 0; at < values.length; at++) {
     const value = values[at]!;
     if (!Number.isInteger(value) || value < 0 || value > 255) return false;
+    if (value >= MIN_BRIGHTEST_PIXEL && values instanceof Uint8Array) return true;
     if (value > brightest) brightest = value;
   }
   return brightest === 1 || brightest >= MIN_BRIGHTEST_PIXEL;
@@ -51,12 +52,15 @@ export function pixelsOf(
   const size = shape.slice(1).reduce((product, side) => product * side, 1);
   const pixels = new Uint8Array(rows.length * size);
   const plane = size / 3;
-  for (const [place, row] of rows.entries()) {
-    const to = place * size;
-    const from = row * size;
-    for (let at = 0; at < size; at++) {
-      const source = isPlanar ? (at % 3) * plane + Math.floor(at / 3) : at;
-      pixels[to + at] = (values as ArrayLike<number>)[from + source]!;
+  const numbers = values as Numbers;
+  for (let place = 0, to = 0; place < rows.length; place++, to += size) {
+    const from = rows[place]! * size;
+    if (!isPlanar) {
+      pixels.set(numbers.subarray(from, from + size), to);
+      continue;
+    }
+    for (let channel = 0; channel < 3; channel++) {
+      for (let at = 0; at < plane; at++) pixels[to + 3 * at + channel] = numbers[from + channel * plane + at]!;
     }
   }
   return { file, pixels, labels };

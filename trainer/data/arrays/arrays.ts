@@ -10,10 +10,11 @@ import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../images/pixel-dataset.ts';
 import { describeReference, NEW_HEAD_HINT, type Reference, unknownClass } from '../reference.ts';
-import { evenSample } from '../sampling/even-sample.ts';
+import { evenSample, evenSampleOf } from '../sampling/even-sample.ts';
 import { holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { HASHED_SAMPLES } from '../sampling/holdout-record.ts';
 import { mergeRows } from '../sampling/merge-rows.ts';
+import { integersOf } from '../sampling/row-numbers.ts';
 import { arrayFiles } from './array-names.ts';
 import { type ArrayPair, findPairs } from './array-pairs.ts';
 import { imageLayout, pixelsOf } from './array-pixels.ts';
@@ -100,7 +101,7 @@ async function splitWithHoldout(pair: ArrayPair, fields: DataFields, holdout: Ho
 
 /** Returns the rows of a split that `data.train` or `data.test` takes. */
 function limited({ samples }: ArrayPair, name: 'train' | 'test', fields: DataFields, rows: Uint32Array): Uint32Array {
-  return evenSample(rows.length, usedSamples(name, fields[name], rows.length, samples.name)).map((at) => rows[at]!);
+  return evenSampleOf(rows, usedSamples(name, fields[name], rows.length, samples.name));
 }
 
 /** Loads only the samples that are in one of the lists of rows. */
@@ -145,7 +146,7 @@ function formatMismatch({ file }: NpyArray, field: string, problem: string, refe
 }
 
 function labelsOf({ targets, rows }: Part, { task, read }: ArrayTargets): Int32Array | null {
-  return task === 'classification' ? Int32Array.from(rows, (row) => read(targets, row, 0)) : null;
+  return task === 'classification' ? integersOf(rows, (row) => read(targets, row, 0)) : null;
 }
 
 function splitOf(part: Part, input: NumbersPreparation, { task, size, read }: ArrayTargets): Split {

@@ -51,6 +51,21 @@ const kinds: Readonly<Record<string, readonly [read: Kind, held: 'bytes' | 'floa
   f8: [(view, at, isLittle) => view.getFloat64(at, isLittle), 'floats'],
 };
 
+type ArrayType = new (buffer: ArrayBufferLike, byteOffset: number, length: number) => ArrayLike<number>;
+
+/** The typed arrays through which little-endian elements can be copied all at once. */
+const arrayTypes: Readonly<Record<string, ArrayType>> = {
+  b1: Uint8Array,
+  u1: Uint8Array,
+  i1: Int8Array,
+  u2: Uint16Array,
+  i2: Int16Array,
+  u4: Uint32Array,
+  i4: Int32Array,
+  f4: Float32Array,
+  f8: Float64Array,
+};
+
 /** Returns the size of one element in bytes. Throws DATA_CORRUPT if the dtype is not supported. */
 export function elementBytes(file: string, type: string): number {
   const { letter, width } = parseType(type);
@@ -88,6 +103,7 @@ export class NpyElements {
   readonly #needed: number;
   readonly #store: (view: DataView, from: number, index: number) => void;
   readonly #values: Numbers | string[];
+  readonly #arrayType: ArrayType | undefined;
   #pending = new Uint8Array(0);
   #taken = 0;
 
@@ -106,6 +122,7 @@ export class NpyElements {
       throw corrupt(file, 'shape', `an array of ${shape.join('x')} is too large to load`, 'use fewer samples');
     }
     const { isLittle, letter, width } = parseType(type);
+    this.#arrayType = isLittle || width === 1 ? arrayTypes[`${letter}${width}`] : undefined;
     this.#isFloat = letter === 'f';
     this.#bytes = elementBytes(file, type);
     if (isText(type)) {
@@ -139,7 +156,9 @@ export class NpyElements {
   }
 
   take(piece: Uint8Array): void {
-    const bytes = this.#pending.length === 0 ? piece : joinPieces([this.#pending, piece]);
+    const joined = this.#pending.length === 0 ? piece : joinPieces([this.#pending, piece]);
+    // A typed array has to be aligned.
+    const bytes = joined.byteOffset % this.#bytes === 0 ? joined : new Uint8Array(joined);
     const whole = Math.min(Math.floor(bytes.length / this.#bytes), this.#needed - this.#taken);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     if (this.#isFortran) {
@@ -147,7 +166,7 @@ export class NpyElements {
         const index = this.#indexOf(this.#taken + at);
         if (index >= 0) this.#store(view, at * this.#bytes, index);
       }
-    } else this.#takeRows(bytes, view, whole);
+    } else this.#takeRows(view, whole);
     this.#taken += whole;
     this.#pending = bytes.slice(whole * this.#bytes);
   }
@@ -158,17 +177,21 @@ export class NpyElements {
   }
 
   /** Stores `count` elements in row-major order, and skips those of samples that are not loaded. */
-  #takeRows(bytes: Uint8Array, view: DataView, count: number): void {
+  #takeRows(view: DataView, count: number): void {
     for (let at = 0; at < count;) {
       const within = (this.#taken + at) % this.#size;
       const length = this.#places === null ? count : Math.min(this.#size - within, count - at);
       const place = this.#placeOf(Math.floor((this.#taken + at) / this.#size));
       const to = place * this.#size + within;
-      if (place >= 0 && this.#values instanceof Uint8Array) this.#values.set(bytes.subarray(at, at + length), to);
-      else if (place >= 0)
-        for (let step = 0; step < length; step++) this.#store(view, (at + step) * this.#bytes, to + step);
+      if (place >= 0) this.#copy(view, at * this.#bytes, length, to);
       at += length;
     }
+  }
+
+  #copy(view: DataView, from: number, count: number, to: number): void {
+    if (this.#arrayType === undefined) {
+      for (let at = 0; at < count; at++) this.#store(view, from + at * this.#bytes, to + at);
+    } else (this.#values as Numbers).set(new this.#arrayType(view.buffer, view.byteOffset + from, count), to);
   }
 
   #placeOf(sample: number): number {

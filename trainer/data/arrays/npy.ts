@@ -1,3 +1,5 @@
+import { basename } from 'node:path';
+import { countProgress } from '../../../src/support/progress.ts';
 import { joinPieces } from '../../../src/support/spool.ts';
 import { corrupt, type NpyArray, NpyElements, type NpyHeader, RECORDS } from './npy-array.ts';
 
@@ -18,7 +20,9 @@ export async function readNpy(
 ): Promise<NpyArray> {
   let pending: Uint8Array = new Uint8Array(0);
   let elements: NpyElements | null = null;
+  using progress = countProgress(`reading ${basename(file)}`, 'byte');
   for await (const piece of pieces) {
+    progress.advance(piece.length);
     const bytes = elements === null ? joinPieces([pending, piece]) : piece;
     if (elements === null) {
       const end = headerEnd(file, bytes);

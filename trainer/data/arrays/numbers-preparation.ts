@@ -1,8 +1,11 @@
 import * as z from 'zod';
+import { countProgress } from '../../../src/support/progress.ts';
 import { corrupt, type NpyArray } from './npy-array.ts';
 
 const MAX_DIMENSIONS = 8;
 const MAX_NUMBERS = 65_536;
+/** Progress is counted in steps of about this many values. */
+const COUNTED_VALUES = 2 ** 22;
 
 /**
  * Numeric array input, standardized as (value - mean) / deviation. One-dimensional samples have statistics per column.
@@ -26,8 +29,9 @@ export function writeNumbers(
   offset: number,
 ): void {
   const size = shape.reduce((product, side) => product * side, 1);
-  for (let at = 0; at < size; at++) {
-    const value = (values[from + at]! - mean[at % mean.length]!) / deviation[at % deviation.length]!;
+  for (let at = 0, column = 0; at < size; at++, column = column + 1 < mean.length ? column + 1 : 0) {
+    const scale = deviation[deviation.length === mean.length ? column : at % deviation.length]!;
+    const value = (values[from + at]! - mean[column]!) / scale;
     into[offset + at] = Number.isFinite(value) ? value : 0;
   }
 }
@@ -43,6 +47,7 @@ export function prepareNumbers({ file, shape, values }: NpyArray, rows: Uint32Ar
   let isScaled = true;
   for (const row of rows) {
     for (let at = row * size; at < (row + 1) * size && isScaled; at++) isScaled = !(Math.abs(numbers[at]!) > 1);
+    if (!isScaled) break;
   }
   const sample = { kind: 'numbers', shape: sides.length === 0 ? [1] : sides } as const;
   if (isScaled) return { ...sample, mean: [0], deviation: [1] };
@@ -54,21 +59,30 @@ export function prepareNumbers({ file, shape, values }: NpyArray, rows: Uint32Ar
   const sums = new Float64Array(columns);
   const squares = new Float64Array(columns);
   const counts = new Float64Array(columns);
-  const visit = (take: (column: number, value: number) => void) => {
-    for (const row of rows) {
-      for (let at = 0; at < size; at++) {
-        const value = numbers[row * size + at]!;
-        if (Number.isFinite(value)) take(at % columns, value);
-      }
+  using progress = countProgress('standardizing the samples', 'sample', 2 * rows.length);
+  const step = Math.ceil(COUNTED_VALUES / size);
+  const visit = (take: (from: number) => void) => {
+    for (let first = 0; first < rows.length; first += step) {
+      const end = Math.min(first + step, rows.length);
+      for (let at = first; at < end; at++) take(rows[at]! * size);
+      progress.advance(end - first);
     }
   };
-  visit((column, value) => {
-    sums[column]! += value;
-    counts[column]!++;
+  const stride = columns === 1 ? 0 : 1;
+  visit((from) => {
+    for (let at = 0; at < size; at++) {
+      const value = numbers[from + at]!;
+      if (!Number.isFinite(value)) continue;
+      sums[at * stride]! += value;
+      counts[at * stride]!++;
+    }
   });
   const mean = Array.from(sums, (sum, column) => sum / (counts[column] || 1));
-  visit((column, value) => {
-    squares[column]! += (value - mean[column]!) ** 2;
+  visit((from) => {
+    for (let at = 0; at < size; at++) {
+      const value = numbers[from + at]!;
+      if (Number.isFinite(value)) squares[at * stride]! += (value - mean[at * stride]!) ** 2;
+    }
   });
   return { ...sample, mean, deviation: Array.from(squares, (sum, at) => Math.sqrt(sum / (counts[at] || 1)) || 1) };
 }
