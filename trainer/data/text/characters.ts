@@ -1,9 +1,11 @@
+import { countProgress } from '../../../src/support/progress.ts';
 import type { Tokenizer } from './tokenizer.ts';
 
 /** The replacement for characters that are not in the vocabulary. */
 export const UNKNOWN = '\u{FFFD}';
 /** The number of Unicode code points. A lookup table of this size is a hundred times faster than a `Map`. */
 const CODE_POINTS = 0x110000;
+const FIRST_SURROGATE = 0xd800;
 
 /** Returns a character-level tokenizer. Each character's token ID is its position in `characters`. */
 export function characterTokenizer(characters: string): Tokenizer {
@@ -16,7 +18,7 @@ export function characterTokenizer(characters: string): Tokenizer {
       const tokens = new Uint16Array(text.length);
       let count = 0;
       for (let at = 0; at < text.length; at++) {
-        const point = text.codePointAt(at)!;
+        const point = codePointIn(text, at);
         if (point > 0xffff) at++;
         const token = tokenOf[point]!;
         if (token >= 0) tokens[count++] = token;
@@ -29,12 +31,22 @@ export function characterTokenizer(characters: string): Tokenizer {
   };
 }
 
+/** This is several times faster than calling `codePointAt` for every character. */
+function codePointIn(text: string, at: number): number {
+  const unit = text.charCodeAt(at);
+  return unit < FIRST_SURROGATE ? unit : text.codePointAt(at)!;
+}
+
 /** How often each character occurs in a text, in the order of their code points. */
 export type CharacterCounts = ReadonlyMap<string, number>;
 
 export function countCharacters(pieces: Iterable<string>): CharacterCounts {
   const counts = new Float64Array(CODE_POINTS);
-  for (const piece of pieces) addCounts(piece, counts);
+  using progress = countProgress('reading the text', 'character');
+  for (const piece of pieces) {
+    addCounts(piece, counts);
+    progress.advance(piece.length);
+  }
   const seen = new Map<string, number>();
   for (let point = 0; point < CODE_POINTS; point++) {
     if (counts[point]! > 0) seen.set(String.fromCodePoint(point), counts[point]!);
@@ -44,7 +56,7 @@ export function countCharacters(pieces: Iterable<string>): CharacterCounts {
 
 function addCounts(text: string, counts: Float64Array): void {
   for (let at = 0; at < text.length; at++) {
-    const point = text.codePointAt(at)!;
+    const point = codePointIn(text, at);
     if (point > 0xffff) at++;
     counts[point]!++;
   }

@@ -1,6 +1,7 @@
 import { basename, dirname, extname, join, relative } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_LOST_SHARE } from '../data-loss.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
@@ -108,7 +109,9 @@ function noText(files: readonly FoundFile[], place: string, field: string): Murm
 async function textsIn(disk: Disk, files: readonly FoundFile[], { lost, noted }: Skipped): Promise<TextFile[]> {
   let texts: TextFile[] = [];
   const binaries: TextFile[] = [];
+  using progress = countProgress('opening the text files', 'file', files.length);
   for (const { folder, name } of files) {
+    progress.advance();
     if (name === TOKENIZER_NAME) continue;
     const file = await disk.open(join(folder.path, name));
     if (file === null || file.size === 0) continue;

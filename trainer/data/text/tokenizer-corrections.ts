@@ -1,6 +1,7 @@
 // Patches Hugging Face's JavaScript tokenizer so that it returns the same IDs as the Python library. The patches
 // replace internal methods, so run test/trainer/data/text/tokenizer-json.test.ts when upgrading the library.
 import type { Tokenizer } from '@huggingface/tokenizers';
+import { withWordCache } from './word-cache.ts';
 
 type Behavior = 'Removed' | 'Isolated' | 'MergedWithPrevious' | 'MergedWithNext' | 'Contiguous';
 
@@ -60,7 +61,6 @@ interface MergeNode {
 interface Model {
   readonly tokens_to_ids: ReadonlyMap<string, number>;
   readonly bpe_ranks?: ReadonlyMap<string, number>;
-  readonly fuse_unk: boolean;
   unk_token_id: number | undefined;
   continuing_subword_suffix: string | null;
   _call(words: string[]): string[];
@@ -180,11 +180,8 @@ function split(text: string, pattern: RegExp, behavior: Behavior, invert: boolea
 function correctModel(model: Model, config: TokenizerConfig['model']): void {
   const { type, unk_token: unknown, continuing_subword_prefix: prefix } = config;
   if (type === 'WordLevel' && unknown) model.unk_token_id = model.tokens_to_ids.get(unknown);
-  if (model.fuse_unk) {
-    // Unknown tokens are fused within a word, but not across words.
-    const tokenize = model._call.bind(model);
-    model._call = (words) => words.flatMap((word) => tokenize([word]));
-  }
+  // Tokenizing each word alone also fuses unknown tokens only within a word, and not across words.
+  model._call = withWordCache(model._call.bind(model));
   if (type === 'Unigram' && config.byte_fallback) fallBackToBytes(model);
   if (model.bpe_ranks && prefix) markContinuations(model, model.bpe_ranks, prefix);
 }
