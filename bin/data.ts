@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { formatCount, formatList, formatQuantity } from '../src/support/format.ts';
 import { printable } from '../src/support/printable.ts';
+import { countProgress } from '../src/support/progress.ts';
 import { dataCacheFolder } from '../src/system/cache-folder.ts';
 import { nodeDisk } from '../src/system/disk.ts';
 import { type DataSourceName, dataSourceOf } from '../trainer/data/data-sources.ts';
@@ -34,10 +35,18 @@ export const dataCommand = new Command('data')
     process.stdout.write(flags.json ? `${JSON.stringify(overview)}\n` : `${linesOf(path, overview).join('\n')}\n`);
   });
 
+/** This many large photos take about a second to decode. */
+const CHECKED_AT_ONCE = 4;
+
 function readAll(dataset: Dataset): void {
   const sample = new Float32Array(sampleSize(dataset));
+  using progress = countProgress('checking the samples', 'sample', dataset.train.count + dataset.test.count);
   for (const split of [dataset.train, dataset.test]) {
-    for (let index = 0; index < split.count; index++) split.read(index, sample, 0);
+    for (let first = 0; first < split.count; first += CHECKED_AT_ONCE) {
+      const end = Math.min(first + CHECKED_AT_ONCE, split.count);
+      for (let index = first; index < end; index++) split.read(index, sample, 0);
+      progress.advance(end - first);
+    }
   }
 }
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { MurmurError } from '../../../src/support/errors.ts';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { type DataSource, privateDataOptions, type SampleCounts, usedSamples } from '../data-source.ts';
 import { classificationFields, type Dataset, type Split } from '../dataset.ts';
@@ -110,6 +111,7 @@ async function readBatches(
   const batches: Batch[] = [];
   let present = 0;
   let isPublished = requested !== null;
+  using progress = countProgress('reading the images', 'file', parts.length);
   for (const [at, part] of parts.entries()) {
     const hasEnough = requested !== null && present >= requested;
     if (hasEnough && (isPublished || !parts.slice(at).some((later) => files.has(later)))) break;
@@ -120,6 +122,7 @@ async function readBatches(
     );
     batches.push({ file, bytes });
     present += bytes.length / recordBytes(form);
+    progress.advance();
   }
   return { batches, isPublished };
 }
