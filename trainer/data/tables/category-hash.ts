@@ -4,7 +4,7 @@ import { folded, normalized } from './spellings.ts';
 const PLAIN_NUMBER = /^-?\d{1,21}(\.\d+)?$/;
 const LOWERCASE_ASCII = /^[ -@[-~]*$/;
 /** Odd constants for Knuth's multiplicative hashing. Two categories rarely share all of their buckets. */
-const MULTIPLIERS = [0x9e3779b1, 0x85ebca6b, 0xc2b2ae35];
+export const MULTIPLIERS = [0x9e3779b1, 0x85ebca6b, 0xc2b2ae35];
 
 /** Tells other frameworks how to encode a hashed column. Model files depend on every step. */
 export const HASHED_ENCODING =

@@ -1,4 +1,4 @@
-import { HASHED_ENCODING } from '../../data/tables/category-hash.ts';
+import { HASHED_ENCODING, MULTIPLIERS } from '../../data/tables/category-hash.ts';
 import { isMissing } from '../../data/tables/cells.ts';
 import { clipLimit } from '../../data/tables/spread.ts';
 import {
@@ -20,8 +20,6 @@ const UNKNOWN = -1;
 const MISSING_HASH = -1;
 /** How programs commonly write a missing value as text. */
 const MISSING_TEXTS = ['', 'NA', 'N/A', '<NA>', 'NaN', 'NULL', '?'];
-/** The multipliers of `HASHED_ENCODING`. */
-const BUCKET_MULTIPLIERS = [0x9e3779b1, 0x85ebca6b, 0xc2b2ae35];
 
 /** Declares one input per column, and returns the rows as the first layer takes them. */
 export function addTableInputs(graph: Graph, { columns }: TablePreparation): Value {
@@ -99,10 +97,10 @@ function hashedBlock(graph: Graph, cells: Value, column: HashedColumn): Value {
   const positions = graph.op('LabelEncoder', [cells], table, 'ai.onnx.ml');
   const listed = oneHot(graph, positions, width);
   if (buckets === 0) return listed;
-  const mixed = graph.op('Mul', [graph.cast(cells, 'UINT32'), graph.constant('UINT32', BUCKET_MULTIPLIERS)]);
+  const mixed = graph.op('Mul', [graph.cast(cells, 'UINT32'), graph.constant('UINT32', MULTIPLIERS)]);
   const chosen = graph.op('Div', [graph.op('Mul', [graph.cast(mixed, 'INT64'), integer(buckets)]), integer(2 ** 32)]);
   const isUnlisted = graph.cast(graph.op('Equal', [positions, integer(UNKNOWN)]), 'FLOAT');
-  const counts = graph.op('Expand', [isUnlisted, integer([1, BUCKET_MULTIPLIERS.length])]);
+  const counts = graph.op('Expand', [isUnlisted, integer([1, MULTIPLIERS.length])]);
   const indices = graph.op('Add', [chosen, integer(hashes.length)]);
   return graph.op('ScatterElements', [listed, indices, counts], { axis: 1, reduction: 'add' });
 }
