@@ -1,5 +1,6 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
+import { onExpendableWork } from '../src/system/expendable-work.ts';
 
 /** Slurm and other supervisors repeat a signal within milliseconds, so signals this close together count as one. */
 const REPEAT_MS = 1_000;
@@ -23,7 +24,8 @@ interface StopOptions {
 
 /**
  * Returns a signal that aborts on any of `requests` or `WARNINGS`, when the terminal closes, or when standard output
- * breaks. A second request at least one second later exits the process immediately.
+ * breaks. A second request at least one second later exits the process immediately, and so does the first one during
+ * `runExpendable`.
  */
 export function stopOnSignals({
   requests = ['SIGINT', 'SIGTERM'],
@@ -49,6 +51,10 @@ export function stopOnSignals({
     ask();
   };
   for (const name of requests) process.on(name, ask);
+  const expendable = onExpendableWork((isRunning) => {
+    for (const name of requests) process[isRunning ? 'off' : 'on'](name, ask);
+    if (isRunning && isRequested) process.kill(process.pid, 'SIGTERM');
+  });
   for (const name of WARNINGS) process.on(name, begin);
   const hangUp = () => outlivesTerminal || begin();
   process.on('SIGHUP', hangUp);
@@ -59,6 +65,7 @@ export function stopOnSignals({
     begin();
   };
   const release = () => {
+    expendable[Symbol.dispose]();
     for (const name of requests) process.off(name, ask);
     for (const name of WARNINGS) process.off(name, begin);
     process.off('SIGHUP', hangUp);

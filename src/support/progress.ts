@@ -42,3 +42,19 @@ export function onProgress(listener: (progress: Progress) => void): Disposable {
   reports.subscribe(take);
   return { [Symbol.dispose]: () => reports.unsubscribe(take) };
 }
+
+/** Counts the work of another thread in this one, given copies of its reports. Work inside other work is left out. */
+export class RelayedProgress {
+  #current: { readonly activity: string; readonly counter: ProgressCounter; done: number } | null = null;
+
+  take({ activity, unit, total, done, hasEnded }: Progress): void {
+    if (!hasEnded) this.#current ??= { activity, counter: countProgress(activity, unit, total), done: 0 };
+    const current = this.#current;
+    if (current?.activity !== activity) return;
+    current.counter.advance(done - current.done);
+    current.done = done;
+    if (!hasEnded) return;
+    current.counter[Symbol.dispose]();
+    this.#current = null;
+  }
+}

@@ -7,11 +7,13 @@ import { expect, onTestFinished, test } from 'vitest';
 const module = new URL('../../bin/stop-on-signals.ts', import.meta.url);
 
 /** A process that never finishes shutting down. It reports when shutdown starts and that it is still alive. */
-async function dawdler() {
+async function dawdler(before = '') {
   const script = `
     import { stopOnSignals } from ${JSON.stringify(module.href)};
+    import { whileOpening } from ${JSON.stringify(new URL('../trainer/machine/large-data.ts', module).href)};
     stopOnSignals().signal.addEventListener('abort', () => console.log('ending'));
     process.stdin.on('data', () => console.log('still here'));
+    ${before}
     console.log('at work');
   `;
   const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -50,5 +52,18 @@ test.each(['SIGHUP', 'SIGUSR1'] as const)('%s never cuts short a shutdown in pro
   await new Promise((later) => setTimeout(later, 1_200));
   child.kill(signal);
   child.kill('SIGTERM');
+  await staysAlive();
+});
+
+test('SIGTERM ends a process at once while it is busy opening a folder of data', async () => {
+  const { child } = await dawdler(`await whileOpening({ path: '.' }, () => { console.log('at work'); for (;;); });`);
+  child.kill('SIGTERM');
+  expect(await once(child, 'exit')).toEqual([null, 'SIGTERM']);
+});
+
+test('once the data is open, SIGTERM begins a graceful stop again', async () => {
+  const { child, says, staysAlive } = await dawdler(`await whileOpening({ path: '.' }, async () => {});`);
+  child.kill('SIGTERM');
+  expect(await says()).toBe('ending');
   await staysAlive();
 });

@@ -11,9 +11,11 @@ import type { Dataset } from '../data/dataset.ts';
 import { isSystemName } from '../data/discovery/system-files.ts';
 import { isDownloaded, loadDataset } from '../data/load.ts';
 import { fillDataCache } from '../machine/data-cache.ts';
+import { whileOpening } from '../machine/large-data.ts';
 import type { Manifest } from '../manifest.ts';
 import type { DataShapes } from '../models/zoo.ts';
 import type { Scenario } from './define-scenario.ts';
+import { reuseRecent } from './recent-dataset.ts';
 import { startReferenceOf } from './saved-model.ts';
 
 /**
@@ -106,7 +108,8 @@ async function sitesOf({ path, paths, testPath }: DataSpec, peers: number): Prom
 
 /** Opens the data set from its path, or from the user's cache. */
 export function openAt(data: DataSpec, seed: number): Promise<Dataset> {
-  return loadDataset(data, seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
+  const load = () => loadDataset(data, seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() });
+  return reuseRecent(data, seed, () => whileOpening(data, load));
 }
 
 /** Opens a run's data set. With private data, opens the first peer's. */

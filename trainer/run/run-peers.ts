@@ -29,6 +29,7 @@ import { yieldWhenDue } from '../../src/system/yield-when-due.ts';
 import { readTrainableStart } from '../learner/start-values.ts';
 import { swarmConfigOf } from '../learner/swarm-config-of.ts';
 import { LearnerThreads } from '../learner/threads/learner-threads.ts';
+import { whileOpening } from '../machine/large-data.ts';
 import { requireHostMemory } from '../machine/memory-needs.ts';
 import { tensorflowFolder } from '../machine/tensorflow-home.ts';
 import type { Manifest } from '../manifest.ts';
@@ -93,7 +94,7 @@ export async function runPeers(options: PeersOptions): Promise<void> {
   const threads = new LearnerThreads(init, count, (warning) =>
     emit({ atMs: systemClock.nowMs(), peer: first!, type: 'warning', ...warning }),
   );
-  threads.load();
+  void whileOpening(manifest.data, () => threads.load());
   const states: StateFolder[] = [];
   try {
     for (const folder of stateFoldersOf(options)) {

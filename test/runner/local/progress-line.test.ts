@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ProgressLine } from '../../../runner/local/progress-line.ts';
-import { countProgress, onProgress } from '../../../src/support/progress.ts';
+import { countProgress, onProgress, RelayedProgress } from '../../../src/support/progress.ts';
 import { withoutProgress } from '../../end-to-end/built-murmur.ts';
 
 const ERASE = '\r\u001b[2K';
@@ -89,4 +89,18 @@ test('other output erases the line, and an unfinished line of it is left alone',
   terminal.wait(5000);
   progress.advance();
   expect(terminal.written).toEqual([`${ERASE}murmur: generating: 1 token [2.00 s]`, ERASE]);
+});
+
+test('the work of another thread is shown without the work inside it', () => {
+  using log = screen();
+  const relayed = new RelayedProgress();
+  const rows = { activity: 'reading', unit: 'row', total: 8, done: 0, hasEnded: false };
+  relayed.take(rows);
+  relayed.take({ ...rows, activity: 'parsing', done: 7, hasEnded: true });
+  log.wait(2000);
+  relayed.take({ ...rows, done: 4 });
+  relayed.take({ ...rows, done: 8, hasEnded: true });
+  log.wait(60_000);
+  log.line.refresh();
+  expect(log.written).toEqual(['murmur: reading: 4 of 8 rows [2.00 s, about 2.00 s left]\n']);
 });

@@ -3,6 +3,7 @@ import type { HostedLearnerComponents } from '../../../peer/learner/hosted-learn
 import { transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import type { OwnShard } from '../../../peer/membership/shard-assignment.ts';
 import type { BackendName } from '../../../src/config/backends.ts';
+import { type Progress, RelayedProgress } from '../../../src/support/progress.ts';
 import type { Warning } from '../../../src/support/warnings.ts';
 import { startWorker, ThreadCalls } from '../../../src/system/thread-calls.ts';
 import { computesInThreads } from '../../compute/compute.ts';
@@ -52,9 +53,9 @@ export class LearnerThreads {
     };
   }
 
-  /** Starts loading the data set and backend in the first thread. Errors surface when the first learner starts. */
-  load(): void {
-    this.#threads[0]!.prepare().catch(() => {});
+  /** Loads the data set and backend in the first thread. Errors surface when the first learner starts. */
+  async load(): Promise<void> {
+    await this.#threads[0]!.prepare().catch(() => {});
   }
 
   /** Terminates all threads and rejects their pending calls. */
@@ -76,6 +77,7 @@ export class LearnerThreads {
 
 class LearnerThread {
   readonly #onWarning: OnWarning;
+  readonly #progress = new RelayedProgress();
   #init: LearnerThreadInit;
   #calls: ThreadCalls | null = null;
   #hasEnded = false;
@@ -97,7 +99,9 @@ class LearnerThread {
   call<T>(method: string, argument: unknown, transferred?: readonly ArrayBufferView[]): Promise<T> {
     if (this.#hasEnded) return Promise.reject(new Error('the learner thread has stopped'));
     if (this.#calls === null) {
-      this.#calls = new ThreadCalls(prepared.pop() ?? newWorker(), this.#onWarning);
+      this.#calls = new ThreadCalls(prepared.pop() ?? newWorker(), (notice: Warning | Progress) =>
+        'activity' in notice ? this.#progress.take(notice) : this.#onWarning(notice),
+      );
       void this.#calls.call('begin', this.#init).catch(() => {});
     }
     return this.#calls.call(method, argument, transferred);

@@ -4,6 +4,7 @@ import type { LearnerInfo } from '../../../peer/accumulator/accumulator-client.t
 import { answerCall, type LearnerCall, transferablesOf } from '../../../peer/learner/learner-calls.ts';
 import { LearnerRunner, type LearnerTraits } from '../../../peer/learner/learner-runner.ts';
 import type { BackendName } from '../../../src/config/backends.ts';
+import { onProgress } from '../../../src/support/progress.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import type { Warning } from '../../../src/support/warnings.ts';
 import { saveCodeCache } from '../../../src/system/code-cache.ts';
@@ -68,6 +69,7 @@ function lowerPriority(): void {
 /** Loads the data set and the compute backend, which all learners of the thread share. */
 async function loadComponents(): Promise<TrainerResources> {
   const { manifest, cacheFolder, tensorflowFolder } = init;
+  using _ = onProgress((progress) => sendNotice(parentPort!, progress));
   const saved = await openStart(manifest);
   const dataset = await loadDataset(runDataOf(manifest, saved), manifest.seed, { disk: nodeDisk, cacheFolder });
   const { model, backend } = manifest;
