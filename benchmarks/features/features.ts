@@ -11,12 +11,14 @@ import { launchCommands } from './launch-commands.ts';
 import { modelCommands } from './model-commands.ts';
 import { ratioTable } from './ratio-table.ts';
 import { runCommands } from './run-commands.ts';
+import { studyCommands } from './study-commands.ts';
 import { trainingCommands } from './training-commands.ts';
 
 /** Each group caches its rows in a file of its name. */
 const groups: Readonly<Record<string, (bench: Bench) => AsyncIterable<Row>>> = {
   data: dataCommands,
   training: trainingCommands,
+  studies: studyCommands,
   models: modelCommands,
   calls: clientCalls,
   runs: runCommands,

@@ -1,4 +1,4 @@
-import { defineScenario, type NetworkNode, network, transformer } from '../../api/index.ts';
+import { defineScenario, type NetworkNode, network, transformer } from 'murmuration';
 
 /** The scenario of the benchmark `features`. `python/benchmarks/features/models.py` has the same models in PyTorch. */
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type Bench, MURMUR, type Row, SCRIPTS } from './bench.ts';
+import { type Bench, type Row, SCRIPTS } from './bench.ts';
 import { MLPS, MODELS, type ModelName, SCENARIO, scenarioVariables } from './models.ts';
 
 const RUNS: readonly (readonly [ModelName, number])[] = [
@@ -35,22 +35,5 @@ export async function* trainingCommands(bench: Bench): AsyncGenerator<Row> {
     const peer = await bench.murmur(['peer', '--run=manifest.json', '--listen=127.0.0.1:0', '--models=models']);
     const alone = await bench.rival('PyTorch', 'train', model, `${STEPS}`);
     yield { feature: '`peer`', input: `${MODELS[model]}, ${STEPS} steps`, ...peer, rival: alone };
-  }
-  yield* studies(bench);
-}
-
-/** These commands reuse their runs, so each is timed once, in a new folder. */
-async function* studies(bench: Bench): AsyncGenerator<Row> {
-  const small = [SCENARIO, '--peers=2', '--set=target.value=0.5', '--set=evaluation.everySamples=480'];
-  const commands = [
-    ['compare', '2 strategies, 1 seed', ...small, '--strategies=adaptive,all-reduce', '--seeds=1', '--steps=50ms'],
-    ['tune', '3 trials', ...small, '--trials=3'],
-    ['compare-compression', 'LeNet-300-100, 1 method', 'lenet-300-100', '--quick', '--methods=magnitude'],
-  ];
-  for (const [command, input, ...args] of commands) {
-    const out = `--out=${command}-${Date.now()}`;
-    const variables = scenarioVariables(bench, 'small-mlp', STEPS);
-    const timing = await bench.run([...MURMUR, command!, ...args, out], variables);
-    yield { feature: `\`${command}\``, input: input!, ...bench.withoutNodeStart(timing) };
   }
 }
