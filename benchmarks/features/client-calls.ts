@@ -56,7 +56,7 @@ export async function* clientCalls(bench: Bench): AsyncGenerator<Row> {
     const theirs = await inPython('safetensors_files', `${millions}`);
     for (const [client, ours] of Object.entries(clients))
       for (const call of ['save', 'load'])
-        yield rowOf(`\`${call}\` in ${client}`, input, call, ours, 'safetensors, SHA-256', theirs);
+        yield rowOf(`\`${call}\` in ${client}`, input, call, ours, 'safetensors, CRC-32', theirs);
   }
   for (const model of MLPS) {
     const loop = [join(SCRIPTS, 'loop.py'), model, `${STEPS}`];

@@ -48,9 +48,19 @@ async function* invitation(bench: Bench): AsyncGenerator<Row> {
     [...MURMUR, 'plan', SCENARIO, '--peers=2', '--out=two.json'],
     scenarioVariables(bench, 'small-mlp', 200),
   );
+  const key = `two-${Date.now()}.key`;
+  await bench.run([...MURMUR, 'key', key]);
   const address = `127.0.0.1:${await freePort()}`;
-  const first = bench.run([...MURMUR, 'peer', '--run=two.json', `--listen=${address}`, '--shard=0', '--models=first']);
-  const invited = await bench.best([...MURMUR, 'invite', 'two.json', `--join=${address}`]);
+  const first = bench.run([
+    ...MURMUR,
+    'peer',
+    '--run=two.json',
+    `--key=${key}`,
+    `--listen=${address}`,
+    '--shard=0',
+    '--models=first',
+  ]);
+  const invited = await bench.best([...MURMUR, 'invite', 'two.json', `--key=${key}`, `--join=${address}`]);
   yield { feature: '`invite`', input: '', ...bench.withoutNodeStart(invited) };
   await writeFile(bench.path('invitation'), invited.stdout, { mode: 0o600 });
   const joined = await bench.run([

@@ -3,11 +3,11 @@
 Prints the seconds that library calls take on one thread, as `benchmarks/features/timed-calls.ts` does.
 """
 
-import hashlib
 import json
 import statistics
 import sys
 import time
+import zlib
 from collections.abc import Callable
 
 import numpy as np
@@ -70,7 +70,9 @@ def safetensors_files(millions: str) -> dict[str, float]:
 
     def digest() -> None:
         with open(path, "rb") as file:
-            hashlib.file_digest(file, "sha256")
+            crc = 0
+            while chunk := file.read(2**18):
+                crc = zlib.crc32(chunk, crc)
 
     return {
         "save": median_seconds(lambda: (save_file(model.state_dict(), path), digest())),

@@ -18,6 +18,7 @@ name, steps, system = sys.argv[1], int(sys.argv[2]), sys.argv[3]
 model = MODELS[name]()
 optimizer = optimizer_for(model)
 SAMPLES = range(50_000)
+EPOCHS = 10
 VALIDATION = torch.rand(2_000, 1, 28, 28)
 seconds: dict[str, float] = {}
 
@@ -38,10 +39,12 @@ def in_swarm() -> int:
     import murmuration
 
     swarm = timed("join", lambda: murmuration.join(model, optimizer))
-    timed("split", lambda: list(swarm.split(DataLoader(SAMPLES, batch_size=48, shuffle=True))))
+    timed("split", lambda: list(swarm.split(DataLoader(SAMPLES, batch_size=48, shuffle=True))), EPOCHS)
     timed("step", lambda: train_step(model, optimizer, name), steps)
     timed("log", lambda: swarm.log(loss=1.0), steps)
-    timed("evaluate", lambda: swarm.evaluate(lambda: {"loss": score()}))
+    # The first evaluation also waits for the other peer's last steps.
+    for _ in range(2):
+        timed("evaluate", lambda: swarm.evaluate(lambda: {"loss": score()}))
     timed("finish", swarm.finish)
     return swarm.shard
 
@@ -54,11 +57,12 @@ def with_ddp() -> int:
         return DistributedDataParallel(model, gradient_as_bucket_view=True)
 
     wrapped = timed("join", join)
-    timed("split", lambda: list(DataLoader(SAMPLES, batch_size=48, sampler=DistributedSampler(SAMPLES))))
+    timed("split", lambda: list(DataLoader(SAMPLES, batch_size=48, sampler=DistributedSampler(SAMPLES))), EPOCHS)
     timed("step", lambda: train_step(wrapped, optimizer, name), steps)
     with SummaryWriter("tensorboard") as writer:
         timed("log", lambda: writer.add_scalar("loss", 1.0), steps)
-    timed("evaluate", lambda: dist.all_reduce(score()))
+    for _ in range(2):
+        timed("evaluate", lambda: dist.all_reduce(score()))
     rank = dist.get_rank()
     dist.destroy_process_group()
     return rank
