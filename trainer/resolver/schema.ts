@@ -233,7 +233,7 @@ export const scenarioSchema = z.strictObject({
         doc: 'Sparsity regularizer, scaled by `training.l1`. Defaults to `l1`. A list is assigned to the peers round-robin.',
       }),
       coder: compression.shape.coder.meta({
-        doc: 'Entropy coder for the model file. By default each tensor uses the one with the shortest output. A list is assigned to the peers round-robin.',
+        doc: 'Entropy coder for the model file. By default each tensor uses the one with the shortest output, but a large one prefers a faster coder that is within 2%. A list is assigned to the peers round-robin.',
       }),
       distillation: compression.shape.distillation.meta({
         doc: 'Steps of distillation from the uncompressed model at the end. By default there are none, unless the goal is an allowed loss. A list is assigned to the peers round-robin.',

@@ -11,6 +11,12 @@ import { windowsCoder } from './windows.ts';
 /** The coders that work for any tensor. */
 const generalCoders: readonly TensorCoder[] = [riceCoder, huffmanCoder, contextCoder, scalesCoder];
 
+/** These skip the pruned entries, and decode several times as fast as the arithmetic coders. */
+const fastCoders: readonly TensorCoder[] = [riceCoder, huffmanCoder];
+/** From this size on, slow decoding delays a prediction, so it has to save 2% of the bytes. */
+const MIN_SLOW_ENTRIES = 2 ** 18;
+const SLOW_PENALTY = 1.02;
+
 /** All coders that a `.mur` file can use. Coder IDs are part of the file format and must never be reused. */
 export const tensorCoders: readonly TensorCoder[] = [...generalCoders, windowsCoder];
 
@@ -23,8 +29,8 @@ export function codersNamed(name?: string): readonly TensorCoder[] {
   return [lookUpRegistered(codersByName, name, 'compression.coder')];
 }
 
-/** Encodes a tensor with every suitable coder, and returns the shortest payload and its coder. */
-export function shortestCode(
+/** Encodes a tensor with every suitable coder, and returns the shortest payload, or a nearly as short one that is faster. */
+export function bestCode(
   codes: Uint8Array,
   context: TensorContext,
   coders = tensorCoders,
@@ -33,7 +39,9 @@ export function shortestCode(
   const tried = isHopeless ? coders.filter((coder) => coder !== contextCoder) : coders;
   const suitable = tried.filter((coder) => coder.suits?.(codes, context) ?? true);
   const written = suitable.map((coder) => ({ coder, payload: coder.encode(codes, context) }));
-  return written.reduce((one, other) => (other.payload.length < one.payload.length ? other : one));
+  const costOf = ({ coder, payload }: (typeof written)[number]) =>
+    payload.length * (codes.length < MIN_SLOW_ENTRIES || fastCoders.includes(coder) ? 1 : SLOW_PENALTY);
+  return written.reduce((one, other) => (costOf(other) < costOf(one) ? other : one));
 }
 
 /** Returns the coder with the given ID. Throws MESSAGE_INVALID if the ID is unknown. */

@@ -1,6 +1,6 @@
 import type { StoredTensor } from '../../../src/compression/coded-tensor.ts';
 import type { TensorCoder } from '../../../src/compression/tensor-coders/tensor-coder.ts';
-import { codersNamed, shortestCode } from '../../../src/compression/tensor-coders/tensor-coders.ts';
+import { bestCode, codersNamed } from '../../../src/compression/tensor-coders/tensor-coders.ts';
 import type { Layout } from '../../../src/config/variable-layout.ts';
 import { sparseSignBits } from '../../../src/entropy-coding/entropy.ts';
 
@@ -20,7 +20,7 @@ export function tensorBytes(tensors: readonly StoredTensor[], { tensors: slots }
 function exactBytes(tensor: StoredTensor, shape: readonly number[], coders: readonly TensorCoder[]): number {
   if (tensor instanceof Float32Array) return tensor.byteLength;
   const { codes, codebook } = tensor;
-  return 2 * codebook.length + shortestCode(codes, { shape, levels: codebook.length }, coders).payload.length;
+  return 2 * codebook.length + bestCode(codes, { shape, levels: codebook.length }, coders).payload.length;
 }
 
 /** Estimates, before training, the weight density at which the trainable tensors will take `bytes` bytes. */

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import type { CodedTensor } from '../../../src/compression/coded-tensor.ts';
 import type { TensorCoder } from '../../../src/compression/tensor-coders/tensor-coder.ts';
-import { codersNamed, shortestCode } from '../../../src/compression/tensor-coders/tensor-coders.ts';
+import { bestCode, codersNamed } from '../../../src/compression/tensor-coders/tensor-coders.ts';
 import type { TensorSlot } from '../../../src/config/variable-layout.ts';
 import { toHalf } from '../../../src/entropy-coding/half.ts';
 import {
@@ -24,7 +24,7 @@ import { packUsage } from './usage.ts';
 /**
  * Serializes a model as a `.mur` file. src/formats/mur/README.md specifies the format.
  *
- * @param coder the entropy coder to use; by default each tensor uses the one with the shortest output
+ * @param coder the entropy coder to use; by default `bestCode` chooses one for each tensor
  */
 export function encodeContainer(container: Container, coder?: string): Uint8Array {
   const coders = codersNamed(coder);
@@ -69,7 +69,7 @@ function codedPieces(
   { shape }: TensorSlot,
   coders: readonly TensorCoder[],
 ): Uint8Array[] {
-  const { coder, payload } = shortestCode(codes, { shape, levels: codebook.length }, coders);
+  const { coder, payload } = bestCode(codes, { shape, levels: codebook.length }, coders);
   const head = new Uint8Array(2 + 2 * codebook.length);
   const view = new DataView(head.buffer);
   head[0] = coder.id;

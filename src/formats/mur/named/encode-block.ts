@@ -1,6 +1,6 @@
 import { largestInteger } from '../../../compression/quantizers/group-wise.ts';
 import type { TensorCoder } from '../../../compression/tensor-coders/tensor-coder.ts';
-import { shortestCode } from '../../../compression/tensor-coders/tensor-coders.ts';
+import { bestCode } from '../../../compression/tensor-coders/tensor-coders.ts';
 import { asBytes, leb128, sameBits } from '../../../support/bytes.ts';
 import { codeOfInteger, type Encoding, encodings, outputsLast, transpose } from './blocks.ts';
 import { findCodebook, GOLDEN_RATIO } from './codebook.ts';
@@ -29,7 +29,7 @@ export function encodeBlock(bytes: Uint8Array, block: BlockShape, coders: readon
   const coded = (encoding: Encoding, codes: Uint8Array, levels: number, values: Uint8Array) => {
     const isOrdered = block.outputAxis === 'last' || levels === 0;
     const ordered = isOrdered ? codes : transpose(codes, block.shape[1]);
-    const { coder, payload } = shortestCode(ordered, { shape: outputsLast(block), levels }, coders);
+    const { coder, payload } = bestCode(ordered, { shape: outputsLast(block), levels }, coders);
     return [Uint8Array.of(encodings.indexOf(encoding), coder.id, levels, ...leb128(payload.length)), payload, values];
   };
   const quantized = grid && recoverIntegers(bytes, block);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { SharedWindows } from '../../../../src/compression/quantizers/shared-windows.ts';
-import { shortestCode } from '../../../../src/compression/tensor-coders/tensor-coders.ts';
+import { bestCode } from '../../../../src/compression/tensor-coders/tensor-coders.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { CompressedModel } from '../../../../trainer/compression/model/compressed-model.ts';
 import { layoutOf } from '../../../support/layouts.ts';
@@ -53,7 +53,7 @@ test('a file stores each distinct window once', () => {
   if (tensor === undefined || tensor instanceof Float32Array) throw new Error('has all values');
   // Clustered kernels are not pruned.
   expect(tensor.codes.every((code) => code > 0)).toBe(true);
-  const { coder, payload } = shortestCode(tensor.codes, { shape: slot!.shape, levels: tensor.codebook.length });
+  const { coder, payload } = bestCode(tensor.codes, { shape: slot!.shape, levels: tensor.codebook.length });
   expect(coder.name).toBe('windows');
   expect(payload.length).toBeLessThan(slot!.size / 8);
 });
