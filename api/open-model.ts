@@ -6,7 +6,6 @@ import type { BackendOptions } from '../trainer/inference/inference-backend.ts';
 import type { MemorySamples } from '../trainer/inference/memory-samples.ts';
 import type { PredictedRow } from '../trainer/inference/prediction.ts';
 import { SavedModel } from '../trainer/inference/saved-model.ts';
-import { usageOf } from '../trainer/inference/usage-of.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import { probeBackend, setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 
@@ -43,7 +42,7 @@ export async function openModel(file: string | null | undefined, options: Backen
   const saved = new SavedModel(await openContainer(file), options);
   return {
     saved,
-    usage: usageOf(saved),
+    usage: saved.effectiveUsage,
     async predictEach(source: string | MemorySamples, take: (row: PredictedRow) => void) {
       prediction ??= await import('../trainer/inference/predict.ts');
       return prediction.predict(saved, source, take);

@@ -13,7 +13,7 @@ import type { TaskName } from '../tasks/task.ts';
 import { predict } from './predict.ts';
 import type { SavedModel } from './saved-model.ts';
 import { scoreTestSet } from './score-test-set.ts';
-import { referenceOf, usageOf } from './usage-of.ts';
+import { referenceOf } from './usage-of.ts';
 
 /** A model's metrics on a test set, as `murmur evaluate --json` prints them. */
 export interface Evaluation extends Scores {
@@ -44,7 +44,7 @@ export type TaskEvaluation = Evaluation & { readonly task: TaskName };
  */
 export async function evaluatePath(saved: SavedModel, init: EvaluateInit): Promise<TaskEvaluation> {
   refuseEmptyPath('--data', init.path);
-  const usage = usageOf(saved);
+  const usage = saved.effectiveUsage;
   const { kind } = usage.preparation.input;
   const isTabular = saved.usage !== undefined && (kind === 'table' || kind === 'numbers');
   const isByRow = isTabular || (kind === 'images' && (await hasImageColumn(init.path)));

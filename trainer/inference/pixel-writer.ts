@@ -1,22 +1,35 @@
 import { Standardizer } from '../../src/kernels/standardize.ts';
 import type { Numbers } from '../data/arrays/npy-array.ts';
 import type { Preparation } from '../data/preparation.ts';
+import { elementCount } from '../models/layers/layer.ts';
 
 export type ImageInput = Preparation['input'] & { readonly kind: 'images' };
 
 /** Normalizes the image that starts at `pixels[from]` and writes it into a batch in channels-last order. */
 export type PixelWriter = (pixels: Numbers, from: number, into: Float32Array, offset: number) => void;
 
+/** Kept by level of white, because building one takes a good part of a small model's prediction. */
+const standardizers = new WeakMap<ImageInput, Map<number, Standardizer>>();
+
 /** @param isPlanar whether the source is channels-first, as in PyTorch */
 export function pixelWriter(input: ImageInput, white: number, isPlanar = false): PixelWriter {
-  const [height, width, channels] = input.shape;
-  const size = height * width * channels;
-  const inLevels = (statistics: readonly number[]) => statistics.map((statistic) => statistic * white);
-  const standardizer = new Standardizer(size, inLevels(input.mean), inLevels(input.deviation));
+  const [, , channels] = input.shape;
+  const size = elementCount(input.shape);
+  const standardizer = standardizerOf(input, white);
   return (pixels, from, into, offset) => {
     const image = pixels.length === size ? pixels : pixels.subarray(from, from + size);
     standardizer.write(isPlanar ? interleaved(image, channels) : image, into, offset);
   };
+}
+
+function standardizerOf(input: ImageInput, white: number): Standardizer {
+  const byWhite = standardizers.get(input) ?? new Map<number, Standardizer>();
+  standardizers.set(input, byWhite);
+  if (!byWhite.has(white)) {
+    const inLevels = (statistics: readonly number[]) => statistics.map((statistic) => statistic * white);
+    byWhite.set(white, new Standardizer(elementCount(input.shape), inLevels(input.mean), inLevels(input.deviation)));
+  }
+  return byWhite.get(white)!;
 }
 
 function interleaved(planes: Numbers, channels: number): Numbers {

@@ -10,7 +10,6 @@ import { predictSamples } from './predict-samples.ts';
 import { predictTexts } from './predict-texts.ts';
 import type { PredictedRow, PredictionScore } from './prediction.ts';
 import type { SavedModel } from './saved-model.ts';
-import { usageOf } from './usage-of.ts';
 
 /**
  * Runs inference on a file, a folder, or samples in memory.
@@ -24,7 +23,7 @@ export async function predict(
   take: (row: PredictedRow) => void,
 ): Promise<PredictionScore & { readonly backend: BackendName }> {
   if (typeof source === 'string') refuseEmptyPath('PATH', source);
-  const usage = usageOf(saved);
+  const usage = saved.effectiveUsage;
   requireFit(saved, usage);
   const { input, scale = [] } = usage.preparation;
   if (input.kind === 'text' && typeof source === 'string') {

@@ -5,11 +5,14 @@ import { setTensorFlowEnvironment } from '../machine/tensorflow-home.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import type { BackendOptions } from './inference-backend.ts';
 import type { Predictor } from './predictor.ts';
+import { usageOf } from './usage-of.ts';
 
 /** The contents of a model file. Its weights are prepared on first use, and then replace the stored ones. */
 export class SavedModel {
   readonly model: Container['model'];
   declare readonly usage?: Usage;
+  /** The stored usage, or else the default one. */
+  readonly effectiveUsage: Usage;
   readonly #fingerprint: string;
   readonly #options: BackendOptions;
   #weights: Pick<Predictor, 'tensors'>;
@@ -19,6 +22,7 @@ export class SavedModel {
   constructor({ model, usage, fingerprint, tensors }: Container, options: BackendOptions) {
     this.model = model;
     if (usage !== undefined) this.usage = usage;
+    this.effectiveUsage = usageOf(this);
     this.#fingerprint = fingerprint;
     this.#options = options;
     this.#weights = { tensors: () => tensors };

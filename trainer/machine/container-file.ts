@@ -1,5 +1,5 @@
 import type { Hash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
+import { createReadStream, statSync } from 'node:fs';
 import { unreadableFile } from '../../src/formats/mur/file-errors.ts';
 import { readContainer, type StoredContainer } from '../formats/mur/read-container.ts';
 
@@ -13,7 +13,7 @@ const READ_BYTES = 2 ** 20;
  */
 export async function openContainer(path: string, hash?: Hash): Promise<StoredContainer> {
   try {
-    return await readContainer(path, readChunks(path, hash));
+    return await readContainer(path, readChunks(path, hash), statSync(path).size);
   } catch (error) {
     throw unreadableFile(path, error);
   }

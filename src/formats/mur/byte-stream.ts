@@ -14,6 +14,7 @@ const GROWTH = 8;
  */
 export class ByteStream {
   readonly #source: AsyncIterator<Uint8Array>;
+  readonly #firstCapacity: number;
   /** The unread part of the last chunk. */
   #held: Uint8Array = new Uint8Array(0);
   /** The last bytes that have arrived, which may be the checksum, and the CRC-32 of all bytes before them. */
@@ -21,7 +22,9 @@ export class ByteStream {
   #crc = 0;
   #taken = 0;
 
-  constructor(source: AsyncIterable<Uint8Array>) {
+  /** @param knownBytes How many bytes the source is known to have. A read of up to that many needs no growing. */
+  constructor(source: AsyncIterable<Uint8Array>, knownBytes = 0) {
+    this.#firstCapacity = Math.max(FIRST_CAPACITY, knownBytes);
     this.#source = source[Symbol.asyncIterator]();
   }
 
@@ -32,7 +35,7 @@ export class ByteStream {
 
   /** Reads the next `length` bytes into a new buffer. */
   async take(length: number): Promise<Uint8Array> {
-    let bytes = new Uint8Array(Math.min(length, FIRST_CAPACITY));
+    let bytes = new Uint8Array(Math.min(length, this.#firstCapacity));
     for (let end = 0; end < length;) {
       if (!(await this.#fill())) throw truncated(this.#taken + end);
       const piece = this.#held.subarray(0, length - end);

@@ -108,20 +108,15 @@ function withoutOutliers(values: Float64Array): Float64Array {
   const stride = Math.ceil(values.length / MAX_SAMPLE);
   const sample = new Float64Array(Math.ceil(values.length / stride)).map((_, at) => values[at * stride]!).sort();
   const median = sample[sample.length >> 1]!;
-  // Only the tail of the distances needs sorting.
-  const cutoff = sample.map((value) => Math.abs(value - median)).sort()[Math.floor(0.75 * sample.length)]!;
-  const tail: number[] = [];
+  const sampled = sample.map((value) => Math.abs(value - median)).sort();
+  const tailFrom = (quantile: number) => distancesFrom(values, median, sampled[Math.floor(quantile * sampled.length)]!);
+  const allowed = Math.max(2, MAX_OUTLIER_SHARE * values.length);
+  // Only the tail of the distances needs sorting. The shorter one mostly holds all outliers and the value below them.
+  const shorter = tailFrom(0.96);
+  const distances = shorter.length > allowed + 1 ? shorter : tailFrom(0.75);
   let varying = 0;
-  for (const value of values) {
-    if (value !== median) varying++;
-    if (Math.abs(value - median) >= cutoff) tail.push(Math.abs(value - median));
-  }
-  const distances = Float64Array.from(tail).sort();
-  const most = Math.min(
-    Math.max(2, MAX_OUTLIER_SHARE * values.length),
-    varying / (MIN_INLIERS_PER_OUTLIER + 1),
-    distances.length - 1,
-  );
+  for (let at = 0; at < values.length; at++) if (values[at] !== median) varying++;
+  const most = Math.min(allowed, varying / (MIN_INLIERS_PER_OUTLIER + 1), distances.length - 1);
   for (let outliers = Math.floor(most); outliers > 0; outliers--) {
     const bound = distances.at(-outliers - 1)!;
     if (distances.at(-outliers)! > OUTLIER_GAP * bound) {
@@ -129,4 +124,14 @@ function withoutOutliers(values: Float64Array): Float64Array {
     }
   }
   return values;
+}
+
+/** Returns the distances from `center` that are at least `cutoff`, in ascending order. */
+function distancesFrom(values: Float64Array, center: number, cutoff: number): Float64Array {
+  const tail: number[] = [];
+  for (let at = 0; at < values.length; at++) {
+    const distance = Math.abs(values[at]! - center);
+    if (distance >= cutoff) tail.push(distance);
+  }
+  return new Float64Array(tail).sort();
 }

@@ -48,10 +48,15 @@ export interface TensorStorage {
  *
  * @param file the file name to use in errors
  * @param source must contain nothing after the model
+ * @param knownBytes the size of the source, if it is known
  * @throws FILE_INVALID for any malformed input; errors from `source` are passed on
  */
-export async function readContainer(file: string, source: AsyncIterable<Uint8Array>): Promise<StoredContainer> {
-  const stream = new ByteStream(source);
+export async function readContainer(
+  file: string,
+  source: AsyncIterable<Uint8Array>,
+  knownBytes = 0,
+): Promise<StoredContainer> {
+  const stream = new ByteStream(source, knownBytes);
   try {
     return await read(stream, versionOf(file, await readSignature(stream), 'built-in'));
   } catch (error) {
