@@ -196,7 +196,7 @@ def test_a_sidecar_with_a_pool_agrees_with_one_without(monkeypatch):
         return max((model[0].data[shard::64] - 2).abs().max() for shard in range(2))
 
     def train(model, swarm):
-        # On a busy machine, passes take more steps, and the closing passes run out of time. So the rows must arrive here.
+        # On a busy machine, passes take more steps and the closing ones run out of time, so wait for the rows here.
         while max(map(error_of, models)) > 0.1:
             # The rows move toward 2. Rows that only shrink would count as weight decay, which is averaged.
             model[0].data[swarm.shard :: 64].mul_(0.9).add_(0.2)
