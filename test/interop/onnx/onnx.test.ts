@@ -200,6 +200,21 @@ describe('the graph preprocesses', () => {
     await exported.expectLogitsOfPredict(container, { source, feeds: Object.fromEntries(feeds) });
   });
 
+  test('categories in another case or with other spaces', async () => {
+    const values = ['A', 'C++ (\\d)', 'New York', 'Straße', 'a', 'x|y', 'Éire'];
+    const column = { kind: 'category' as const, name: 'place', values, missing: true };
+    const number = { kind: 'number' as const, name: 'n', mean: 0, deviation: 1, missing: false };
+    const input = { kind: 'table' as const, columns: [column, number], target: 'label' };
+    const known = ['new York', ' NEW \u00a0york ', 'c++ (\\D)', 'STRASSE', ' a', 'A ', 'X|Y', 'éIRE'];
+    const cells = [...known, 'x', 'NewYork', 'C (1)', ' ', 'Null', '#N/A'];
+    const source = cells.map((place) => ({ place, n: 1 }));
+    const shape = [cells.length, 1];
+    const ones = cells.map(() => 1);
+    const feeds = { place: new Tensor('string', cells, shape), n: new Tensor('float64', ones, shape) };
+    const container = randomModel(linear([inputsOf(input)], 3), classifying(input));
+    await exported.expectLogitsOfPredict(container, { source, feeds });
+  });
+
   test('columns whose names the graph uses too', async () => {
     const names = ['logits', '', '_0', 'dense_1/kernel'];
     const named = names.map((name) => ({ kind: 'number' as const, name, mean: 0, deviation: 1, missing: false }));

@@ -15,7 +15,8 @@ export const cellFormats: readonly CellFormat[] = [
 ];
 
 /** The placeholders for missing values that pandas, R, SQL, Weka and spreadsheets write, in lowercase. */
-const missing = new Set(
+/** The texts of missing values, in lower case. */
+export const MISSING_TEXTS: ReadonlySet<string> = new Set(
   ['', 'na', 'n/a', '#n/a', '<na>', '#na', 'nan', '-nan', 'null', '(null)', '\\n', '?', 'nat', '#n/a n/a'].concat([
     '#div/0!',
     '#value!',
@@ -52,7 +53,7 @@ function endsInDigit(text: string): boolean {
 
 export function isMissing(text: string): boolean {
   if (endsInDigit(text)) return false;
-  return text === '' || (text.length < 12 && missing.has(text.toLowerCase()));
+  return text === '' || (text.length < 12 && MISSING_TEXTS.has(text.toLowerCase()));
 }
 
 /** Whether a cell in a numeric column is a missing value. */

@@ -1,5 +1,4 @@
 import { HASHED_ENCODING, MULTIPLIERS } from '../../data/tables/category-hash.ts';
-import { isMissing } from '../../data/tables/cells.ts';
 import { clipLimit } from '../../data/tables/spread.ts';
 import {
   type CategoryColumn,
@@ -9,17 +8,13 @@ import {
   type TablePreparation,
   widthOf,
 } from '../../data/tables/table-preparation.ts';
-import { textFinder } from '../../data/tables/table-samples.ts';
+import { categoryPositions, UNKNOWN } from './categories.ts';
 import { BATCH, type Graph, type Value } from './graph.ts';
 import { missingIn, standardized, zeroWhere } from './standardize.ts';
 
 const INPUT_TYPES = { number: 'DOUBLE', category: 'STRING', hashed: 'INT64' } as const;
-/** The position of a category that has no input of its own. */
-const UNKNOWN = -1;
 /** What a hashed column takes for a missing value. */
 const MISSING_HASH = -1;
-/** How programs commonly write a missing value as text. */
-const MISSING_TEXTS = ['', 'NA', 'N/A', '<NA>', 'NaN', 'NULL', '?'];
 
 /** Declares one input per column, and returns the rows as the first layer takes them. */
 export function addTableInputs(graph: Graph, { columns }: TablePreparation): Value {
@@ -65,22 +60,8 @@ function numberBlocks(graph: Graph, cells: Value, columns: readonly NumberColumn
   return [zeroWhere(graph, missing, clipped), graph.cast(missing, 'FLOAT')];
 }
 
-/** ONNX compares strings exactly, so the graph lists the common spellings of each category. */
 function categoryBlock(graph: Graph, cells: Value, column: CategoryColumn): Value {
-  const { values, missing } = column;
-  const placeOf = textFinder(values);
-  const inputOf = (text: string) => (isMissing(text) ? (missing ? values.length : UNKNOWN) : placeOf(text));
-  const keys_strings = [...new Set([...values, ...MISSING_TEXTS].flatMap(spellingsOf))];
-  const table = { keys_strings, values_int64s: keys_strings.map(inputOf), default_int64: UNKNOWN };
-  return oneHot(graph, graph.op('LabelEncoder', [cells], table, 'ai.onnx.ml'), widthOf(column));
-}
-
-/** Returns a text in each case. A code such as 02139 also gets the spellings that it has after being read as a number. */
-function spellingsOf(text: string): string[] {
-  const integer = /^0*(\d+?)(\.0+)?$/.exec(text)?.[1];
-  if (integer !== undefined) return [text, integer, `${integer}.0`];
-  const lower = text.toLowerCase();
-  return [text, lower, text.toUpperCase(), lower.replace(/^./u, (first) => first.toUpperCase())];
+  return oneHot(graph, categoryPositions(graph, cells, column), widthOf(column));
 }
 
 /** ONNX cannot hash strings, so `cells` holds their hashes. */
