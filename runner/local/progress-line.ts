@@ -53,7 +53,8 @@ export class ProgressLine {
     const line = printable(`murmur: ${progressText(progress, nowMs - startMs)}`);
     const { isTTY = false, columns } = this.#output;
     // A line that wraps could not be erased.
-    this.#output.write(isTTY ? ERASE_LINE + line.slice(0, columns ? columns - 1 : undefined) : `${line}\n`);
+    const fitted = columns && line.length >= columns ? `${line.slice(0, columns - 2)}…` : line;
+    this.#output.write(isTTY ? ERASE_LINE + fitted : `${line}\n`);
     this.#isDrawn = isTTY;
     const { min, max } = LOG_INTERVAL_MS;
     this.#dueMs = nowMs + (isTTY ? REDRAW_MS : Math.min(max, Math.max(min, (nowMs - startMs) / 4)));

@@ -71,11 +71,11 @@ test('work inside other work shows the whole', () => {
 });
 
 test('a terminal gets one line that fits, and is erased at the end', () => {
-  using terminal = screen({ isTTY: true, columns: 29 });
+  using terminal = screen({ isTTY: true, columns: 30 });
   terminal.work('reading', 3);
   expect(terminal.written).toEqual([
-    `${ERASE}murmur: reading: 2 of 3 rows`,
-    `${ERASE}murmur: reading: 3 of 3 rows`,
+    `${ERASE}murmur: reading: 2 of 3 rows…`,
+    `${ERASE}murmur: reading: 3 of 3 rows…`,
     ERASE,
   ]);
 });

@@ -45,6 +45,7 @@ const unsupportedFormats: readonly UnsupportedFormat[] = [
     description: 'image files',
     hint: 'put PNG, JPEG, WebP or BMP files in one folder per class and set data.kind=images',
   },
+  { names: /\.mur$/i, description: 'a trained model', hint: 'pass a data set, or look at it with murmur inspect' },
   { names: /\.(arrow|feather)$/i, description: 'Arrow files', hint: 'save them as Parquet, and set data.kind=table' },
   { names: /\.(pt|pth|pkl|pickle)$/i, description: 'Python pickle files', hint: asArrays },
   { names: /\.(mat|h5|hdf5)$/i, description: 'MATLAB or HDF5 files', hint: asArrays },
