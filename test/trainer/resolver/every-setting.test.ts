@@ -223,5 +223,4 @@ test.each([...strategies.keys()])(
     }
     expect(problems).toEqual([]);
   },
-  300_000,
 );
