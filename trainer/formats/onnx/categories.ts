@@ -6,8 +6,8 @@ import type { Graph, Value } from './graph.ts';
 
 /** The position of a category that has no input of its own. */
 export const UNKNOWN = -1;
-/** The patterns of 256 much longer categories would exceed RE2's memory. */
-const MAX_PATTERN_TEXT = 100;
+/** The patterns of a column cover at most this many characters. With more, RE2 runs out of memory for its automaton. */
+const MAX_PATTERN_CHARACTERS = 2 ** 13;
 /** In RE2, `\s` is only ASCII. */
 const SPACE = String.raw`[\s\pZ]`;
 
@@ -32,7 +32,7 @@ function spellingsOf(text: string): string[] {
 function patternsOf(values: readonly string[]): (string | null)[] {
   const [byCase, bySpaces] = [Map.groupBy(values, folded), Map.groupBy(values, normalized)];
   return values.map((value) => {
-    if (value.length > MAX_PATTERN_TEXT) return null;
+    if (value.length > MAX_PATTERN_CHARACTERS / values.length) return null;
     if (byCase.get(folded(value))!.length === 1) return `(?i:${patternOf(value)})`;
     return bySpaces.get(normalized(value))!.length === 1 ? patternOf(value) : null;
   });
