@@ -6,32 +6,26 @@ import type { DataReader, DecodedArray, PageHeader } from 'hyparquet';
 import { parquetHeader, readPage } from 'hyparquet/src/column.js';
 import { convert } from 'hyparquet/src/convert.js';
 import { decompressPage, readDataPage, readDataPageV2 } from 'hyparquet/src/datapage.js';
+import { grown } from '../tables/grown.ts';
+import { type ColumnDecoder, indexedPage } from './parquet-indices.ts';
 import type { ColumnValues } from './records.ts';
-
-export type ColumnDecoder = Parameters<typeof convert>[1];
 
 /** The position of a null among a page's values. */
 const NULL = -1;
 
-/** Yields the values of each data page in a column chunk. Throws an `Error` if the chunk is damaged. */
+/** Yields the values of each data page in a column chunk, each valid until the next. Throws an `Error` if the chunk is damaged. */
 export function* pagesOf(chunk: ArrayBuffer, decoder: ColumnDecoder): Generator<ColumnValues> {
   const reader: DataReader = { view: new DataView(chunk), offset: 0 };
-  let dictionary: ColumnValues | undefined;
+  const pages = new PageDecoder(decoder);
   while (reader.offset < chunk.byteLength - 1) {
     const header = parquetHeader(reader);
     if (header.type === 'DICTIONARY_PAGE') {
-      dictionary = columnValues(convert(readPage(reader, header, decoder, undefined, 0).data!, decoder));
+      pages.dictionary = columnValues(convert(readPage(reader, header, decoder, undefined, 0).data!, decoder));
       continue;
     }
     const bytes = new Uint8Array(chunk, reader.offset, header.compressed_page_size);
     reader.offset += bytes.length;
-    const { dataPage, definitionLevels, encoding } = dataPageOf(bytes, header, decoder);
-    if (dictionary !== undefined && encoding.endsWith('_DICTIONARY')) {
-      yield gathered(dictionary, positionsOf(definitionLevels, dataPage as ArrayLike<number>));
-    } else {
-      const values = columnValues(convert(dataPage, decoder));
-      yield values.length < definitionLevels.length ? gathered(values, positionsOf(definitionLevels, null)) : values;
-    }
+    yield pages.decode(bytes, header);
   }
 }
 
@@ -45,7 +39,7 @@ export class PageCursor {
     this.#pages = pages;
   }
 
-  /** Throws an `Error` if the column has fewer values. */
+  /** Returns values that are valid until the next call. Throws an `Error` if the column has fewer. */
   take(count: number): ColumnValues {
     const parts: ColumnValues[] = [];
     for (let left = count; left > 0; left -= parts.at(-1)!.length) {
@@ -53,7 +47,12 @@ export class PageCursor {
       const start = this.#used;
       this.#used = Math.min(start + left, this.#page.length);
       const page = this.#page;
-      parts.push(page instanceof Float64Array ? page.subarray(start, this.#used) : page.slice(start, this.#used));
+      // Turning the page overwrites it.
+      parts.push(
+        page instanceof Float64Array && this.#used - start === left
+          ? page.subarray(start, this.#used)
+          : page.slice(start, this.#used),
+      );
     }
     return parts.length === 1 ? parts[0]! : joined(parts, count);
   }
@@ -66,13 +65,45 @@ export class PageCursor {
   }
 }
 
-function dataPageOf(bytes: Uint8Array, header: PageHeader, decoder: ColumnDecoder) {
-  const { type, data_page_header: first, data_page_header_v2: second } = header;
-  if (type === 'DATA_PAGE_V2' && second)
-    return { ...readDataPageV2(bytes, header, decoder), encoding: second.encoding };
-  if (type !== 'DATA_PAGE' || !first) throw new Error(`parquet unsupported page type: ${type}`);
-  const page = decompressPage(bytes, header.uncompressed_page_size, decoder.codec, decoder.compressors);
-  return { ...readDataPage(page, first, decoder), encoding: first.encoding };
+/** Decodes the data pages of one column chunk. It reuses its arrays, because the first write to new memory is slow. */
+class PageDecoder {
+  dictionary: ColumnValues | undefined;
+  readonly #column: ColumnDecoder;
+  #numbers = new Float64Array(0);
+
+  constructor(column: ColumnDecoder) {
+    this.#column = column;
+  }
+
+  /** Returns values that are valid until the next call. */
+  decode(bytes: Uint8Array, header: PageHeader): ColumnValues {
+    const column = this.#column;
+    const { type, data_page_header: first, data_page_header_v2: second } = header;
+    if (type !== (second ? 'DATA_PAGE_V2' : first && 'DATA_PAGE'))
+      throw new Error(`parquet unsupported page type: ${type}`);
+    if (this.dictionary !== undefined && (second ?? first)!.encoding.endsWith('_DICTIONARY')) {
+      const { levels, indices } = indexedPage(bytes, header, column);
+      return this.#gathered(this.dictionary, positionsOf(levels, indices));
+    }
+    const { dataPage, definitionLevels: levels } = second
+      ? readDataPageV2(bytes, header, column)
+      : readDataPage(
+          decompressPage(bytes, header.uncompressed_page_size, column.codec, column.compressors),
+          first!,
+          column,
+        );
+    const values = columnValues(convert(dataPage, column));
+    return values.length < levels.length ? this.#gathered(values, positionsOf(levels, null)) : values;
+  }
+
+  #gathered(values: ColumnValues, positions: Int32Array): ColumnValues {
+    for (let row = 0; row < positions.length; row++)
+      if (positions[row]! >= values.length)
+        throw new Error('a row refers to a value that its page or dictionary lacks');
+    if (!(values instanceof Float64Array)) return gatheredOthers(values, positions);
+    this.#numbers = grown(this.#numbers, positions.length);
+    return gatherNumbers(values, positions, this.#numbers.subarray(0, positions.length));
+  }
 }
 
 /** Converts numbers to doubles, unless that would round one or make it look like a null. */
@@ -100,7 +131,7 @@ function safeIntegers(integers: BigInt64Array | BigUint64Array): Float64Array {
  *
  * @param levels 0 for each null, and 1 for each value. A required column has none.
  */
-function positionsOf(levels: ArrayLike<number>, indices: ArrayLike<number> | null): ArrayLike<number> {
+function positionsOf(levels: ArrayLike<number>, indices: Int32Array | null): Int32Array {
   if (indices !== null && indices.length >= levels.length) return indices;
   const positions = new Int32Array(levels.length);
   for (let row = 0, next = 0; row < levels.length; row++) {
@@ -110,21 +141,16 @@ function positionsOf(levels: ArrayLike<number>, indices: ArrayLike<number> | nul
   return positions;
 }
 
-function gathered(values: ColumnValues, positions: ArrayLike<number>): ColumnValues {
-  return values instanceof Float64Array ? gatheredNumbers(values, positions) : gatheredOthers(values, positions);
-}
-
-function gatheredNumbers(values: Float64Array, positions: ArrayLike<number>): Float64Array {
-  const numbers = new Float64Array(positions.length);
-  for (let row = 0; row < numbers.length; row++) {
+function gatherNumbers(values: Float64Array, positions: Int32Array, into: Float64Array): Float64Array {
+  for (let row = 0; row < into.length; row++) {
     const position = positions[row]!;
-    if (position === NULL) numbers[row] = Number.NaN;
-    else numbers[row] = values[position]!;
+    if (position === NULL) into[row] = Number.NaN;
+    else into[row] = values[position]!;
   }
-  return numbers;
+  return into;
 }
 
-function gatheredOthers(values: readonly unknown[], positions: ArrayLike<number>): unknown[] {
+function gatheredOthers(values: readonly unknown[], positions: Int32Array): unknown[] {
   const others = new Array<unknown>(positions.length);
   for (let row = 0; row < others.length; row++) others[row] = positions[row] === NULL ? null : values[positions[row]!];
   return others;

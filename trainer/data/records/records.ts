@@ -43,7 +43,7 @@ export interface RecordBatch {
 
 /** A file whose records can also be read by column, which is faster for tables. */
 export interface BatchedRecordFile extends RecordFile {
-  /** Yields the named columns in batches. Throws DATA_CORRUPT. */
+  /** Yields the named columns in batches, each valid until the next. Throws DATA_CORRUPT. */
   batches(names: readonly string[]): AsyncIterable<RecordBatch>;
 }
 
