@@ -54,6 +54,8 @@ export async function* clientCalls(bench: Bench): AsyncGenerator<Row> {
       TypeScript: await inNode('files', `${millions}`),
     };
     const theirs = await inPython('safetensors_files', `${millions}`);
+    for (const call of ['joinSwarm', 'step', 'finish'])
+      yield { feature: `\`${call}\` in TypeScript`, input: `${input}, 1 peer`, seconds: clients.TypeScript[call]! };
     for (const [client, ours] of Object.entries(clients))
       for (const call of ['save', 'load'])
         yield rowOf(`\`${call}\` in ${client}`, input, call, ours, 'safetensors, CRC-32', theirs);
@@ -64,7 +66,8 @@ export async function* clientCalls(bench: Bench): AsyncGenerator<Row> {
     const torchrun = [bench.python, '-m', 'torch.distributed.run', '--standalone', '--nproc-per-node=2'];
     const theirs = await secondsOf(...torchrun, ...loop, 'ddp');
     const input = `${MODELS[model]}, 2 peers`;
-    for (const [call, name] of Object.entries(DDP_CALLS)) yield rowOf(`\`${call}\``, input, call, ours, name, theirs);
-    yield { feature: '`finish`', input, seconds: ours['finish']! };
+    for (const [call, name] of Object.entries(DDP_CALLS))
+      yield rowOf(`\`${call}\` in Python`, input, call, ours, name, theirs);
+    yield { feature: '`finish` in Python', input, seconds: ours['finish']! };
   }
 }

@@ -48,9 +48,12 @@ async function files(millions: string): Promise<object> {
   // Like a trained model, the weights have a few zeros.
   const weights = Float32Array.from({ length: 10 ** 6 }, (_, at) => (at % 1000 === 0 ? 0 : Math.random() - 0.5));
   const tensors = Object.fromEntries(Array.from({ length: Number(millions) }, (_, at) => [`w${at}`, weights.slice()]));
+  const startMs = performance.now();
   const swarm = await joinSwarm({ tensors, listen: '127.0.0.1:0' });
-  await swarm.finish();
   return {
+    joinSwarm: (performance.now() - startMs) / 1000,
+    step: await medianSeconds(() => swarm.step()),
+    finish: await secondsOf(() => swarm.finish()),
     save: await medianSeconds(() => swarm.save('saved.mur')),
     load: await medianSeconds(() => loadWeights({ tensors }, 'saved.mur')),
   };
