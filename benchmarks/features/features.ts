@@ -14,39 +14,50 @@ import { runCommands } from './run-commands.ts';
 import { studyCommands } from './study-commands.ts';
 import { trainingCommands } from './training-commands.ts';
 
-/** Each group caches its rows in a file of its name. */
-const groups: Readonly<Record<string, (bench: Bench) => AsyncIterable<Row>>> = {
-  data: dataCommands,
-  training: trainingCommands,
-  studies: studyCommands,
-  models: modelCommands,
-  calls: clientCalls,
-  runs: runCommands,
-  launch: launchCommands,
+interface Group {
+  readonly measure: (bench: Bench) => AsyncIterable<Row>;
+  /** A shared machine may be slow for a minute, so the short measurements are repeated, far apart. */
+  readonly passes: number;
+}
+
+const groups: Readonly<Record<string, Group>> = {
+  data: { measure: dataCommands, passes: 3 },
+  training: { measure: trainingCommands, passes: 1 },
+  studies: { measure: studyCommands, passes: 1 },
+  models: { measure: modelCommands, passes: 2 },
+  calls: { measure: clientCalls, passes: 3 },
+  runs: { measure: runCommands, passes: 1 },
+  launch: { measure: launchCommands, passes: 1 },
 };
+const MAX_PASSES = Math.max(...Object.values(groups).map(({ passes }) => passes));
 
 /** Times every command and client call beside the fastest other tool for the same job. */
 export const features: Benchmark = {
   name: 'features',
   isPublished: true,
-  minutes: 15,
+  minutes: 32,
   isOptional: true,
   async run({ out, python, datasets, cachedOnly }) {
     const folder = join(out, 'work');
     await mkdir(folder, { recursive: true });
     const rows: Row[] = [];
-    for (const [name, measure] of Object.entries(groups)) {
-      const file = join(out, `${name}.jsonl`);
-      if (!cachedOnly && !existsSync(file)) {
-        let lines = '';
-        for await (const row of measure(await Bench.open(folder, python, datasets))) {
-          console.log(JSON.stringify(row));
-          lines += `${JSON.stringify(row)}\n`;
-        }
-        await writeFile(file, lines);
+    for (let pass = 1; pass <= MAX_PASSES; pass++) {
+      for (const [name, { measure, passes }] of Object.entries(groups)) {
+        if (pass > passes) continue;
+        const file = join(out, `${name}-${pass}.jsonl`);
+        if (!cachedOnly && !existsSync(file)) await save(file, measure(await Bench.open(folder, python, datasets)));
+        rows.push(...(await readCachedOutput<Row>(file)));
       }
-      rows.push(...(await readCachedOutput<Row>(file)));
     }
     return rows.length === 0 ? NOT_MEASURED : ratioTable(rows);
   },
 };
+
+async function save(file: string, rows: AsyncIterable<Row>): Promise<void> {
+  let lines = '';
+  for await (const row of rows) {
+    console.log(JSON.stringify(row));
+    lines += `${JSON.stringify(row)}\n`;
+  }
+  await writeFile(file, lines);
+}

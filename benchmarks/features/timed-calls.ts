@@ -7,6 +7,7 @@ const MIN_SECONDS = 1;
 const MIN_CALLS = 3;
 const PIXELS = 28 * 28;
 const TOKENS = 200;
+const STEPS = 20;
 const built = (name: string) => import(new URL(`../../dist/api/${name}.js`, import.meta.url).href);
 
 async function secondsOf(call: () => Promise<unknown>): Promise<number> {
@@ -50,9 +51,12 @@ async function files(millions: string): Promise<object> {
   const tensors = Object.fromEntries(Array.from({ length: Number(millions) }, (_, at) => [`w${at}`, weights.slice()]));
   const startMs = performance.now();
   const swarm = await joinSwarm({ tensors, listen: '127.0.0.1:0' });
+  const takeSteps = async () => {
+    for (let step = 0; step < STEPS; step++) await swarm.step();
+  };
   return {
     joinSwarm: (performance.now() - startMs) / 1000,
-    step: await medianSeconds(() => swarm.step()),
+    step: (await secondsOf(takeSteps)) / STEPS,
     finish: await secondsOf(() => swarm.finish()),
     save: await medianSeconds(() => swarm.save('saved.mur')),
     load: await medianSeconds(() => loadWeights({ tensors }, 'saved.mur')),
