@@ -7,6 +7,8 @@ import { denseWeightsOf } from '../../src/kernels/sparse-matrix.ts';
 import { isNative } from '../../src/kernels/workspace.ts';
 import { onBackend } from '../compute/backends.ts';
 import { forwardPass, inputsOf } from '../compute/forward-pass.ts';
+import { Recording } from '../compute/recorded-step.ts';
+import { type WasmBackend, written } from '../compute/wasm/wasm-backend.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import { largestTensorOf } from '../machine/memory-needs.ts';
 import { elementCount } from '../models/layers/layer.ts';
@@ -30,7 +32,16 @@ const NATIVE_GAIN = 2;
 const INFERENCE = { mode: 'infer', seed: () => 0, operations: sparseOperations } as const;
 
 let residentEntries = 0;
-const dropped = new FinalizationRegistry<readonly core.Tensor[]>((tensors) => {
+
+/** What a predictor keeps in the heap. */
+interface Resident {
+  readonly tensors: core.Tensor[];
+  /** The pass of a single sample, which would otherwise spend most of its time on bookkeeping. */
+  singlePass?: Recording;
+}
+
+const dropped = new FinalizationRegistry<Resident>(({ tensors, singlePass }) => {
+  singlePass?.dispose();
   for (const tensor of tensors) {
     residentEntries -= tensor.size;
     tensor.dispose();
@@ -42,6 +53,7 @@ export class ResidentPredictor implements Predictor {
   readonly backend: HeapBackend;
   readonly spec: ModelSpec;
   readonly #weights: readonly Weights[];
+  readonly #resident: Resident = { tensors: [] };
   /** The most samples in one pass. */
   readonly #passSize: number;
 
@@ -58,8 +70,8 @@ export class ResidentPredictor implements Predictor {
     // Without a prebuilt addon, the sparse kernel is WebAssembly on one thread, but the dense one may be neither.
     const slowdown = backend === 'native' && !isNative() ? NATIVE_GAIN * threads : 1;
     const matrices = sparseWeightsOf(spec, tensors, slowdown);
-    const resident: core.Tensor[] = [];
-    dropped.register(this, resident);
+    const resident = this.#resident.tensors;
+    dropped.register(this, this.#resident);
     this.#weights = spec.layout.tensors.map((slot, index) => {
       const matrix = matrices.get(index);
       if (matrix !== undefined) return new SparseWeights(slot.shape, matrix, threads);
@@ -72,6 +84,8 @@ export class ResidentPredictor implements Predictor {
   }
 
   async outputs(samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<Float32Array> {
+    if (samples.count === 1 && !this.#weights.some((weights) => weights instanceof Float32Array))
+      return onBackend(this.backend, () => this.#singleOutput(samples.inputs));
     const width = elementCount(this.spec.outputShape);
     const outputs = new Float32Array(samples.count * width);
     await this.#inPasses(samples, (values, from) => outputs.set(values, from * width));
@@ -92,6 +106,30 @@ export class ResidentPredictor implements Predictor {
       if (weights instanceof Float32Array) return weights;
       return isSparse(weights) ? denseWeightsOf(weights.matrix) : weights.dataSync<'float32'>();
     });
+  }
+
+  /** Records the first pass, and replays it for later samples. All weights must be resident. */
+  #singleOutput(sample: Float32Array): Float32Array {
+    const on = core.backend() as unknown as WasmBackend;
+    const shape = [1, ...this.spec.inputShape];
+    const { singlePass } = this.#resident;
+    if (singlePass !== undefined) {
+      let outputs = new Float32Array(0);
+      singlePass.replay([written(sample, shape, on)], (result) => {
+        outputs = on.typedArrayFromHeap(result).slice();
+      });
+      return outputs;
+    }
+    const recording = new Recording(on);
+    const result = core.tidy(() => {
+      const inputs = core.tensor(sample, shape);
+      const pass = () => forwardPass(this.spec, inputs, this.#weights as core.Tensor[], INFERENCE);
+      const outputs = recording.during([inputs], pass);
+      recording.results([outputs]);
+      return outputs.dataSync<'float32'>();
+    });
+    this.#resident.singlePass = recording;
+    return result;
   }
 
   /** Passes the outputs of the samples in `[from, to)` to `take`, part by part. */

@@ -1,7 +1,7 @@
 import * as core from '@tensorflow/tfjs-core';
 import type { SparseMatrix } from '../../src/kernels/sparse-matrix.ts';
-import { sparseProduct, type Windows } from '../../src/kernels/sparse-product.ts';
-import type { WasmBackend } from '../compute/wasm/wasm-backend.ts';
+import type { Windows } from '../../src/kernels/sparse-product.ts';
+import { SPARSE_PRODUCT, type SparseProductAttributes } from '../compute/wasm/wasm-sparse.ts';
 import { activate } from '../models/layers/activation.ts';
 
 /** Stands in for a layer's weights. It has their shape but no data, so only `sparseOperations` accept it. */
@@ -61,11 +61,9 @@ function product(
   { bias, activation = 'linear' }: Epilogue,
   windows?: Windows,
 ): core.Tensor {
-  const backend = core.backend() as unknown as WasmBackend;
-  const y = core.engine().makeTensorFromTensorInfo(backend.makeOutput(shape, 'float32'));
   const relu = activation === 'relu';
-  const offsets = bias === undefined ? undefined : backend.typedArrayFromHeap(bias as core.Tensor);
-  const options = { windows, bias: offsets, relu, threads };
-  sparseProduct(backend.typedArrayFromHeap(y), backend.typedArrayFromHeap(x), matrix, options);
+  const inputs = bias === undefined ? { x } : { x, bias: bias as core.Tensor };
+  const attributes: SparseProductAttributes = { matrix, shape, windows, relu, threads };
+  const y = core.engine().runKernel<core.Tensor>(SPARSE_PRODUCT, inputs, attributes as unknown as core.NamedAttrMap);
   return relu ? y : activate(y, activation, core);
 }

@@ -14,7 +14,7 @@ const generalCoders: readonly TensorCoder[] = [riceCoder, huffmanCoder, contextC
 /** These skip the pruned entries, and decode several times as fast as the arithmetic coders. */
 const fastCoders: readonly TensorCoder[] = [riceCoder, huffmanCoder];
 /** From this size on, slow decoding delays a prediction, so it has to save 2% of the bytes. */
-const MIN_SLOW_ENTRIES = 2 ** 18;
+const MIN_SLOW_ENTRIES = 2 ** 17;
 const SLOW_PENALTY = 1.02;
 
 /** All coders that a `.mur` file can use. Coder IDs are part of the file format and must never be reused. */

@@ -15,6 +15,7 @@ import { type Network, network } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { taskOf } from '../../../trainer/tasks/tasks.ts';
 import { collect } from '../../fuzz/collect.ts';
+import { layerModels, randomModel } from '../../interop/onnx/models.ts';
 
 const CODEBOOK = Float32Array.of(-0.25, -0.125, 0.0625, 0.25);
 
@@ -72,7 +73,8 @@ test.each([
     const saved = new SavedModel(container, { backend });
     const predictor = await saved.predictor();
     const dense = await createCompute({ topology, task, backend: predictor.backend });
-    for (const count of [1, 3, 37]) {
+    // A single sample replays the pass of the first one.
+    for (const count of [1, 3, 1, 37, 1]) {
       const inputs = new Float32Array(count * elementCount(inputShape)).map(() => random.below(3));
       const targets = new Float32Array(count * elementCount(outputShape.slice(0, -1))).map(() => random.below(3));
       const samples = { count, inputs, targets };
@@ -147,4 +149,18 @@ test('an image model takes arrays of pixels, on either scale, and counts its pro
   expect(counts).toEqual([0, 256, 300, 300]);
   await expect(outputsOf(saved, [levels.with(5, -1)])).rejects.toThrow('the value -1 is out of range');
   await expect(outputsOf(saved, [levels, levels.slice(1)])).rejects.toThrow(/sample 2.*12 x 12 x 1/);
+});
+
+test.for(layerModels)('single samples give the outputs of their batch: %s', async ([, topology]) => {
+  const predictor = await new SavedModel(randomModel(topology), {}).predictor();
+  const size = elementCount(predictor.spec.inputShape);
+  const random = seededRandom('samples');
+  // Small integers are also tokens.
+  const inputs = new Float32Array(3 * size).map(() => random.below(3));
+  const singles: number[] = [];
+  for (let at = 0; at < inputs.length; at += size)
+    singles.push(...(await predictor.outputs({ count: 1, inputs: inputs.subarray(at, at + size) })));
+  expect(singles).toEqual(
+    Array.from(await predictor.outputs({ count: 3, inputs }), (value) => expect.closeTo(value, 4)),
+  );
 });

@@ -46,6 +46,7 @@ import { depthwiseConvolution, depthwiseFilterGradient, depthwiseInputGradient }
 import { fusedKernels } from './wasm-fused.ts';
 import { batchedProduct, fusedProduct, orthogonalization } from './wasm-matmul.ts';
 import { averagePoolingGradient, maxPoolingGradient } from './wasm-pooling.ts';
+import { SPARSE_PRODUCT, sparseProductKernel } from './wasm-sparse.ts';
 import { addingRows, segmentSum } from './wasm-sum.ts';
 
 /** Kernels that handle the common cases and fall back to the stock kernel for the rest. */
@@ -77,6 +78,7 @@ const replacements: readonly [string, KernelFunc][] = [
   ['Orthogonalize', orthogonalization],
   [DROPOUT_MASK, dropoutMask],
   [CACHED_ATTENTION, cachedAttention],
+  [SPARSE_PRODUCT, sparseProductKernel],
   ...Object.entries(fusedKernels).flatMap(([name, { forward, gradient }]): [string, KernelFunc][] => [
     [name, forward],
     [gradientKernelOf(name as FusedOperation), gradient],
