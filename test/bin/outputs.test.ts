@@ -10,7 +10,7 @@ import { saveWeights } from '../../loop/client/model-file.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
-import { builtModule } from '../end-to-end/built-murmur.ts';
+import { builtModule, withoutProgress } from '../end-to-end/built-murmur.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { trainedContainer } from '../support/trained-container.ts';
@@ -35,7 +35,7 @@ async function shell(line: string): Promise<{ status: number; stderr: string }> 
   const script = `set -o pipefail; murmur() { "${process.execPath}" "${builtModule}" "$@"; }; ${line}`;
   const child = spawn('bash', ['-c', script], { cwd: workplace.folder, stdio: ['ignore', 'ignore', 'pipe'] });
   const [stderr, [status]] = await Promise.all([text(child.stderr), once(child, 'close')]);
-  return { status, stderr };
+  return { status, stderr: withoutProgress(stderr) };
 }
 
 function contentsIn(folder: string): string[] {
