@@ -36,8 +36,9 @@ TOLERANCE = 0.1
 STALL_SECONDS = 180
 REPORT = "please report this output as a bug, and do not train on this device"
 
-# The steps of both peers. Their processes replace it with a counter that they share with the doctor's.
+# The steps of both peers, and whether each has reached the target. Their processes replace these with shared values.
 _steps = ctypes.c_long()
+_has_arrived = [ctypes.c_bool(), ctypes.c_bool()]
 
 
 class Model(nn.Module):
@@ -135,6 +136,10 @@ def run_peer(device: str, shard: int, port: int) -> dict[str, Any]:
         workload.run(WARM_UP_STEPS)
         in_swarm = workload.run(STEPS)
         train_to_target(swarm, model, workload.run)
+        # This peer's rows may not have reached the other yet, and on a busy machine the closing passes leave some out.
+        _has_arrived[shard].value = True
+        while not _has_arrived[1 - shard].value:
+            workload.run(1)
     summary = swarm.finish()
     errors = _errors_of(model)
     # Both peers share the device now too.
@@ -200,7 +205,8 @@ def _run_peers(device: str) -> list[dict[str, Any]]:
         port = server.getsockname()[1]
     context = multiprocessing.get_context("spawn")
     steps = context.RawValue(ctypes.c_long)
-    pool = concurrent.futures.ProcessPoolExecutor(2, context, _count_steps_in, (steps,))
+    has_arrived = [context.RawValue(ctypes.c_bool) for _ in range(2)]
+    pool = concurrent.futures.ProcessPoolExecutor(2, context, _share, (steps, has_arrived))
     peers = [pool.submit(run_peer, device, shard, port) for shard in range(2)]
     try:
         return _results_of(peers, steps)
@@ -210,9 +216,9 @@ def _run_peers(device: str) -> list[dict[str, Any]]:
             process.kill()
 
 
-def _count_steps_in(counter: ctypes.c_long) -> None:
-    global _steps
-    _steps = counter
+def _share(steps: ctypes.c_long, has_arrived: list[ctypes.c_bool]) -> None:
+    global _steps, _has_arrived
+    _steps, _has_arrived = steps, has_arrived
 
 
 def _results_of[T](peers: list[concurrent.futures.Future[T]], steps: ctypes.c_long) -> list[T]:
