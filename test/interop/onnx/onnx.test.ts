@@ -201,12 +201,14 @@ describe('the graph preprocesses', () => {
   });
 
   test('categories in another case or with other spaces', async () => {
-    const values = ['A', 'C++ (\\d)', 'New York', 'Straße', 'a', 'x|y', 'Éire'];
+    // Together, these need more than one regular expression.
+    const long = [...'123456789'].map((digit) => `z${digit}${' Long'.repeat(150)}`);
+    const values = ['A', 'C++ (\\d)', 'New York', 'Straße', 'a', 'x|y', ...long, 'Éire'];
     const column = { kind: 'category' as const, name: 'place', values, missing: true };
     const number = { kind: 'number' as const, name: 'n', mean: 0, deviation: 1, missing: false };
     const input = { kind: 'table' as const, columns: [column, number], target: 'label' };
     const known = ['new York', ' NEW \u00a0york ', 'c++ (\\D)', 'STRASSE', ' a', 'A ', 'X|Y', 'éIRE'];
-    const cells = [...known, 'x', 'NewYork', 'C (1)', ' ', 'Null', '#N/A'];
+    const cells = [...known, ...long.map((text) => text.toLowerCase()), 'x', 'NewYork', 'C (1)', ' ', 'Null', '#N/A'];
     const source = cells.map((place) => ({ place, n: 1 }));
     const shape = [cells.length, 1];
     const ones = cells.map(() => 1);

@@ -6,8 +6,8 @@ import type { Graph, Value } from './graph.ts';
 
 /** The position of a category that has no input of its own. */
 export const UNKNOWN = -1;
-/** The patterns of a column cover at most this many characters. With more, RE2 runs out of memory for its automaton. */
-const MAX_PATTERN_CHARACTERS = 2 ** 13;
+/** With a much longer regular expression, RE2 runs out of memory for its automaton. */
+const MAX_PATTERN_LENGTH = 2 ** 13;
 /** In RE2, `\s` is only ASCII. */
 const SPACE = String.raw`[\s\pZ]`;
 
@@ -32,7 +32,6 @@ function spellingsOf(text: string): string[] {
 function patternsOf(values: readonly string[]): (string | null)[] {
   const [byCase, bySpaces] = [Map.groupBy(values, folded), Map.groupBy(values, normalized)];
   return values.map((value) => {
-    if (value.length > MAX_PATTERN_CHARACTERS / values.length) return null;
     if (byCase.get(folded(value))!.length === 1) return `(?i:${patternOf(value)})`;
     return bySpaces.get(normalized(value))!.length === 1 ? patternOf(value) : null;
   });
@@ -47,11 +46,24 @@ function patternOf(text: string): string {
 function matchingPosition(graph: Graph, cells: Value, patterns: readonly (string | null)[]): Value {
   let position = graph.constant('INT64', UNKNOWN);
   for (let bit = 1; bit <= patterns.length; bit *= 2) {
-    const withBit = patterns.filter((pattern, at) => pattern !== null && ((at - UNKNOWN) & bit) !== 0);
-    if (withBit.length === 0) continue;
-    const matches = graph.op('RegexFullMatch', [cells], { pattern: `${SPACE}*(?:${withBit.join('|')})${SPACE}*` });
-    const added = graph.op('Mul', [graph.cast(matches, 'INT64'), graph.constant('INT64', bit)]);
-    position = graph.op('Add', [position, added]);
+    const withBit = patterns.flatMap((pattern, at) =>
+      pattern !== null && ((at - UNKNOWN) & bit) !== 0 ? pattern : [],
+    );
+    for (const pattern of alternationsOf(withBit)) {
+      const matches = graph.op('RegexFullMatch', [cells], { pattern: `${SPACE}*(?:${pattern})${SPACE}*` });
+      const added = graph.op('Mul', [graph.cast(matches, 'INT64'), graph.constant('INT64', bit)]);
+      position = graph.op('Add', [position, added]);
+    }
   }
   return position;
+}
+
+/** Joins patterns into as few alternations as RE2 can hold. */
+function alternationsOf(patterns: readonly string[]): string[] {
+  const alternations: string[] = [];
+  for (const pattern of patterns) {
+    const hasRoom = alternations.length > 0 && alternations.at(-1)!.length + pattern.length < MAX_PATTERN_LENGTH;
+    alternations.push(hasRoom ? `${alternations.pop()}|${pattern}` : pattern);
+  }
+  return alternations;
 }
