@@ -80,7 +80,7 @@ export class HuffmanReader {
   read(): number {
     const entry = this.#table[this.#reader.peek(this.#bits)]!;
     if (entry === 0) throw invalidCode('has a code that is not in its Huffman table');
-    this.#reader.skip(entry & MAX_CODE_LENGTH);
+    this.#reader.skip(entry & ((1 << LENGTH_BITS) - 1));
     return entry >> LENGTH_BITS;
   }
 }

@@ -150,12 +150,7 @@ function stagesOf({ nodes }: ModelSpec, decodings: readonly (Decoding | null)[])
 
 function replay(recording: Recording, tokens: Float32Array, positions: Int32Array): Float32Array {
   const on = core.backend() as unknown as WasmBackend;
-  const given = [written(tokens, [1, tokens.length], on), written(positions, [positions.length], on)];
-  let logits = new Float32Array(0);
-  recording.replay(given, (result) => {
-    logits = on.typedArrayFromHeap(result).slice();
-  });
-  return logits;
+  return recording.replayForward([written(tokens, [1, tokens.length], on), written(positions, [positions.length], on)]);
 }
 
 function commonPrefix(one: readonly number[], other: readonly number[]): number {

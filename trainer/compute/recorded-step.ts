@@ -132,6 +132,15 @@ export class Recording {
     for (const number of this.#lasting()) if (!this.#constants.has(number)) this.#backend.disposeData(data[number]!);
   }
 
+  /** Replays a forward pass that has one result, and returns a copy of its values. `given` is as in `replay`. */
+  replayForward(given: readonly TensorInfo[]): Float32Array {
+    let values = new Float32Array(0);
+    this.replay(given, (result) => {
+      values = this.#backend.typedArrayFromHeap(result).slice();
+    });
+    return values;
+  }
+
   /** Frees the constant tensors. */
   dispose(): void {
     for (const dataId of this.#constants.values()) this.#backend.disposeData(dataId);

@@ -113,13 +113,7 @@ export class ResidentPredictor implements Predictor {
     const on = core.backend() as unknown as WasmBackend;
     const shape = [1, ...this.spec.inputShape];
     const { singlePass } = this.#resident;
-    if (singlePass !== undefined) {
-      let outputs = new Float32Array(0);
-      singlePass.replay([written(sample, shape, on)], (result) => {
-        outputs = on.typedArrayFromHeap(result).slice();
-      });
-      return outputs;
-    }
+    if (singlePass !== undefined) return singlePass.replayForward([written(sample, shape, on)]);
     const recording = new Recording(on);
     const result = core.tidy(() => {
       const inputs = core.tensor(sample, shape);

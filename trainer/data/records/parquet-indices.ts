@@ -38,11 +38,11 @@ export function indexedPage(
 
 function sectionsOf(
   bytes: Uint8Array,
-  { uncompressed_page_size: size, data_page_header_v2: second }: PageHeader,
+  { uncompressed_page_size: size, data_page_header_v2: v2 }: PageHeader,
   { codec, compressors }: ColumnDecoder,
   isOptional: boolean,
 ): [levels: Uint8Array, indices: Uint8Array] {
-  if (second === undefined) {
+  if (v2 === undefined) {
     const page = decompressPage(bytes, size, codec, compressors);
     const end = isOptional
       ? LENGTH_BYTES + new DataView(page.buffer, page.byteOffset, page.length).getUint32(0, true)
@@ -50,9 +50,9 @@ function sectionsOf(
     return [page.subarray(LENGTH_BYTES, end), page.subarray(end)];
   }
   // Version 2 does not compress its levels.
-  const start = second.repetition_levels_byte_length;
-  const end = start + second.definition_levels_byte_length;
+  const start = v2.repetition_levels_byte_length;
+  const end = start + v2.definition_levels_byte_length;
   const rest = bytes.subarray(end);
-  const isCompressed = second.is_compressed !== false && rest.length > 0;
+  const isCompressed = v2.is_compressed !== false && rest.length > 0;
   return [bytes.subarray(start, end), isCompressed ? decompressPage(rest, size - end, codec, compressors) : rest];
 }

@@ -47,7 +47,7 @@ export class PageCursor {
       const start = this.#used;
       this.#used = Math.min(start + left, this.#page.length);
       const page = this.#page;
-      // Turning the page overwrites it.
+      // The next page reuses this one's array, so only the last part may be a view.
       parts.push(
         page instanceof Float64Array && this.#used - start === left
           ? page.subarray(start, this.#used)
@@ -78,20 +78,12 @@ class PageDecoder {
   /** Returns values that are valid until the next call. */
   decode(bytes: Uint8Array, header: PageHeader): ColumnValues {
     const column = this.#column;
-    const { type, data_page_header: first, data_page_header_v2: second } = header;
-    if (type !== (second ? 'DATA_PAGE_V2' : first && 'DATA_PAGE'))
-      throw new Error(`parquet unsupported page type: ${type}`);
-    if (this.dictionary !== undefined && (second ?? first)!.encoding.endsWith('_DICTIONARY')) {
+    const { encoding } = dataHeaderOf(header);
+    if (this.dictionary !== undefined && encoding.endsWith('_DICTIONARY')) {
       const { levels, indices } = indexedPage(bytes, header, column);
       return this.#gathered(this.dictionary, positionsOf(levels, indices));
     }
-    const { dataPage, definitionLevels: levels } = second
-      ? readDataPageV2(bytes, header, column)
-      : readDataPage(
-          decompressPage(bytes, header.uncompressed_page_size, column.codec, column.compressors),
-          first!,
-          column,
-        );
+    const { dataPage, definitionLevels: levels } = plainPage(bytes, header, column);
     const values = columnValues(convert(dataPage, column));
     return values.length < levels.length ? this.#gathered(values, positionsOf(levels, null)) : values;
   }
@@ -104,6 +96,19 @@ class PageDecoder {
     this.#numbers = grown(this.#numbers, positions.length);
     return gatherNumbers(values, positions, this.#numbers.subarray(0, positions.length));
   }
+}
+
+function dataHeaderOf({ type, data_page_header, data_page_header_v2 }: PageHeader) {
+  if (type === 'DATA_PAGE_V2' && data_page_header_v2) return data_page_header_v2;
+  if (type === 'DATA_PAGE' && data_page_header) return data_page_header;
+  throw new Error(`parquet unsupported page type: ${type}`);
+}
+
+/** Decodes a page that holds the values themselves. */
+function plainPage(bytes: Uint8Array, header: PageHeader, column: ColumnDecoder) {
+  if (header.type === 'DATA_PAGE_V2') return readDataPageV2(bytes, header, column);
+  const page = decompressPage(bytes, header.uncompressed_page_size, column.codec, column.compressors);
+  return readDataPage(page, header.data_page_header!, column);
 }
 
 /** Converts numbers to doubles, unless that would round one or make it look like a null. */

@@ -1,3 +1,4 @@
+import { parquetMetadata } from 'hyparquet';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import { expect, test } from 'vitest';
 import { onProgress } from '../../../../src/support/progress.ts';
@@ -70,4 +71,16 @@ test.each([
   using _listener = onProgress((progress) => seen.add(progress));
   await readColumns(name, table);
   expect([...seen]).toMatchObject([{ activity: `reading ${name}`, done: total, total, hasEnded: true }]);
+});
+
+test('a Parquet index beyond its dictionary is refused, and not read as a missing value', async () => {
+  const data = Array.from({ length: 64 }, (_, row) => 0.5 + (row % 3));
+  const buffer = parquetWriteBuffer({ columnData: [{ name: 'x', type: 'DOUBLE', data }], codec: 'UNCOMPRESSED' });
+  const chunk = parquetMetadata(buffer).row_groups[0]!.columns[0]!.meta_data!;
+  const bytes = new Uint8Array(buffer);
+  const read = async () => readColumns('t', await openFile(memoryDisk({ 't.parquet': bytes }), '/data/t.parquet'));
+  expect((await read()).rows).toHaveLength(64);
+  // The last four indices, of two bits each, become 3.
+  bytes[Number(chunk.dictionary_page_offset! + chunk.total_compressed_size) - 1] = 0xff;
+  await expect(read()).rejects.toThrow('a row refers to a value that its page or dictionary lacks');
 });
