@@ -56,7 +56,7 @@ class JavaScriptHook(BuildHookInterface):
         try:
             version = json.loads((modules / "node-datachannel/package.json").read_text(encoding="utf-8"))["version"]
             npm(Path(self._scratch.name), "install", "--force", "--prefix=.", f"{name}@{version}")
-        except OSError, subprocess.CalledProcessError:
+        except (OSError, subprocess.CalledProcessError):
             if "MURMUR_WHEEL_PLATFORM" in os.environ:
                 raise
             self.app.display_warning(f"could not download {name}, so this installation has no WebRTC")

@@ -37,7 +37,7 @@ const BUNDLE_OPTIONS = {
   outdir: PACKAGE,
   bundle: true,
   platform: 'node',
-  target: 'node24',
+  target: 'node26',
   external: ['msgpackr-extract', 'canvas', 'esbuild', 'tsx'],
   legalComments: 'eof',
   minifyWhitespace: true,

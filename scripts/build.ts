@@ -127,7 +127,7 @@ async function sharedCode(text: string): Promise<string> {
     {
       format: 'cjs',
       platform: 'node',
-      target: 'node24',
+      target: 'node26',
       minifyWhitespace: true,
       lineLimit: LINE_LIMIT,
       define: { 'import.meta.url': 'ownUrl' },
@@ -164,7 +164,7 @@ const { outputFiles, metafile } = await build({
   chunkNames: `${shared}/[hash]`,
   format: 'esm',
   platform: 'node',
-  target: 'node24',
+  target: 'node26',
   external: separate,
   // The built-in scenarios import the package by its name, so that their copies run anywhere.
   // `weald` is libp2p's port of `debug`, which would `require` an ES module.

@@ -3,8 +3,8 @@ import manifest from '../package.json' with { type: 'json' };
 /** The release, for `--version` and the handshake. The Python package reads the same field. */
 export const VERSION: string = manifest.version;
 
-/** The npm package requires a later Node.js, but the Python package runs this code on the newest one that PyPI has. */
-export const OLDEST_NODE = 24;
+/** The major version of Node.js that both packages require. */
+export const OLDEST_NODE = 26;
 
 declare const MURMUR_SOURCE_DIGEST: string | undefined;
 

@@ -9,10 +9,7 @@ const SWIFTSHADER = '/usr/lib/chromium/vk_swiftshader_icd.json';
 const folderOf = (backend: string) => process.env['MURMUR_TENSORFLOW'] || resolve('.cache', backend);
 
 /** A peer probes each installed backend in a process of its own, so only the backend's suite gets to see it. */
-export const NO_BACKEND_ENV = {
-  MURMUR_TENSORFLOW: resolve('.cache/no-backend'),
-  TEST_TENSORFLOW: folderOf('tensorflow'),
-};
+export const NO_BACKEND_ENV = { MURMUR_TENSORFLOW: resolve('.cache/no-backend') };
 
 export const TENSORFLOW_ENV = { MURMUR_TENSORFLOW: folderOf('tensorflow') };
 

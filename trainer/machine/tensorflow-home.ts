@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
-import { extname, join } from 'node:path';
+import { extname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { gpuForRank, parseVisibleDevices, processesOnGpu } from '../../runner/local/gpu-assignment.ts';
 import { computeGpus, GPU_PROCESSES_VARIABLE } from '../../runner/local/nvidia-gpus.ts';
@@ -25,7 +25,7 @@ const PROBE_SCRIPT = `
  */
 export function tensorflowFolder(): string {
   const { MURMUR_TENSORFLOW: own, XDG_DATA_HOME: data } = process.env;
-  return own || join(data || join(homedir(), '.local', 'share'), 'murmuration', 'tensorflow');
+  return resolve(own || join(data || join(homedir(), '.local', 'share'), 'murmuration', 'tensorflow'));
 }
 
 /**

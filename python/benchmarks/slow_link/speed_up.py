@@ -7,6 +7,8 @@ which need the machine to themselves. The runs without a swarm are cached in ref
 After changing a workload, delete its lines there.
 """
 
+from __future__ import annotations
+
 import argparse
 import functools
 import itertools

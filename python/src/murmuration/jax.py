@@ -9,6 +9,8 @@ swarm.finish()
 params = swarm.params
 """
 
+from __future__ import annotations
+
 import contextlib
 import fnmatch
 import functools

@@ -1,5 +1,7 @@
 """Trains in a swarm with PyTorch Lightning."""
 
+from __future__ import annotations
+
 import contextlib
 import importlib
 import importlib.util

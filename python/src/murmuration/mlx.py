@@ -8,6 +8,8 @@ for batch in swarm.split(batches):
 swarm.finish()
 """
 
+from __future__ import annotations
+
 import contextlib
 import os
 from collections.abc import Callable, Iterator, Mapping

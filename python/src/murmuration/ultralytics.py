@@ -1,5 +1,7 @@
 """Trains in a swarm with Ultralytics, through the callbacks of its trainer. This module does not import it."""
 
+from __future__ import annotations
+
 import bisect
 import functools
 import hashlib

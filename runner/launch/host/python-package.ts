@@ -9,7 +9,7 @@ import { interpreterOf, moduleOrigins, type ScriptPlace } from './python-imports
 /** What python/pyproject.toml requires, apart from Node. */
 const REQUIREMENTS = `
 import sys
-assert sys.version_info >= (3, 14), "this is Python %d.%d" % sys.version_info[:2]
+assert sys.version_info >= (3, 12), "this is Python %d.%d" % sys.version_info[:2]
 import filelock, numpy
 `;
 
@@ -29,5 +29,5 @@ export async function supplyPythonPackage(place: ScriptPlace): Promise<void> {
   const { status, stderr } = spawnSync(python, [...args, '-c', REQUIREMENTS], { cwd: place.cwd, encoding: 'utf8' });
   if (status === 0) return;
   const problem = `the Python of ${place.host} cannot run Murmuration (${stderr.trim().split('\n').at(-1)})`;
-  throw configError('command', problem, 'use Python 3.14 or later, with numpy and filelock');
+  throw configError('command', problem, 'use Python 3.12 or later, with numpy and filelock');
 }

@@ -11,6 +11,8 @@ it('is the configured directory, or else the XDG data directory', () => {
   vi.stubEnv('MURMUR_TENSORFLOW', '/mine');
   vi.stubEnv('XDG_DATA_HOME', '/data');
   expect(tensorflowFolder()).toBe('/mine');
+  vi.stubEnv('MURMUR_TENSORFLOW', 'relative');
+  expect(tensorflowFolder()).toBe(join(process.cwd(), 'relative'));
   vi.stubEnv('MURMUR_TENSORFLOW', '');
   expect(tensorflowFolder()).toBe('/data/murmuration/tensorflow');
   vi.stubEnv('XDG_DATA_HOME', '');

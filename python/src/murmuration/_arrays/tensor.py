@@ -1,5 +1,7 @@
 """One array of a model, in the layout that the peers share."""
 
+from __future__ import annotations
+
 import copy
 import math
 import zlib

@@ -100,7 +100,7 @@ def score_batches(values: Mapping[str, Any]) -> Iterator[dict[str, float]]:
                 scores.append((name, number))
             continue
         warnings.warn(f"swarm.log skipped {name!r}: {problem}", stacklevel=3)
-    yield from map(dict, itertools.batched(scores, MAX_SCORES, strict=False))
+    yield from map(dict, itertools.batched(scores, MAX_SCORES))
 
 
 def as_float(value: Any) -> float | None:
@@ -108,7 +108,7 @@ def as_float(value: Any) -> float | None:
         return None
     try:
         return float(value.detach() if hasattr(value, "detach") else value)
-    except TypeError, ValueError, OverflowError, RuntimeError:
+    except (TypeError, ValueError, OverflowError, RuntimeError):
         return None
 
 

@@ -1,3 +1,6 @@
+from __future__ import annotations
+
+
 class MurmurationError(RuntimeError):
     """An error that ended this peer's part in the swarm. `code` is stable, but the message may change."""
 

@@ -328,7 +328,7 @@ class Membership:
         try:
             if self._begin_evaluation(timeout) and weight > 0:
                 own = checked_scores(function())
-        except SystemExit, KeyboardInterrupt:
+        except (SystemExit, KeyboardInterrupt):
             self._evaluation.interrupt()
             raise
         finally:

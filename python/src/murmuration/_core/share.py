@@ -130,7 +130,7 @@ def length_of(data: Any) -> int:
     """Returns 0 for a sampler or a loader without a length."""
     try:
         return len(data)
-    except TypeError, NotImplementedError:
+    except (TypeError, NotImplementedError):
         return 0
 
 

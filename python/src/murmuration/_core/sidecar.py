@@ -1,5 +1,7 @@
 """The child process that runs the peer. loop/process/README.md describes its protocol."""
 
+from __future__ import annotations
+
 import collections
 import contextlib
 import json

@@ -1,5 +1,7 @@
 """Finds the `fit` that calls a callback. Keras shows a callback neither the data, the other callbacks, nor an error."""
 
+from __future__ import annotations
+
 import inspect
 import sys
 import threading

@@ -4,6 +4,8 @@ Only the loop's thread calls a driver. A call from another one would create a co
 the capture of a CUDA graph.
 """
 
+from __future__ import annotations
+
 import collections
 import contextlib
 import functools

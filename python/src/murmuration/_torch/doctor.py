@@ -198,7 +198,7 @@ def findings(device: str) -> Iterator[dict[str, Any]]:
 
 def _run_peers(device: str) -> list[dict[str, Any]]:
     # The peers must not join the run that this shell is set up for.
-    for name in [name for name in os.environ if name.startswith("MURMUR_")]:
+    for name in [name for name in os.environ if name.startswith("MURMUR_") and name != "MURMUR_NODE"]:
         del os.environ[name]
     os.environ["MURMUR_KEY"] = secrets.token_hex(32)
     with socket.create_server(("127.0.0.1", 0)) as server:

@@ -1,5 +1,7 @@
 """Corrects the gradients just before the innermost optimizer uses them: after clipping, and after Opacus's noise."""
 
+from __future__ import annotations
+
 import functools
 import os
 from collections.abc import Callable

@@ -1,5 +1,7 @@
 """Lets a torch.distributed group act as one peer."""
 
+from __future__ import annotations
+
 import datetime
 import functools
 import os

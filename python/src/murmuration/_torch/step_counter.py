@@ -1,5 +1,7 @@
 """Decides which optimizer steps are steps of the loop, whichever optimizer takes them."""
 
+from __future__ import annotations
+
 import collections
 import functools
 import inspect

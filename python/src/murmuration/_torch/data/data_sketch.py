@@ -162,7 +162,7 @@ def _numbers(value: Any) -> Any:
         value = zlib.crc32(value.encode(errors="replace")) / 2**31 - 1
     try:
         values = np.asarray(value.detach().cpu().double() if torch.is_tensor(value) else value, np.float64).ravel()
-    except TypeError, ValueError:
+    except (TypeError, ValueError):
         return np.zeros(0)
     return np.nan_to_num(values[:: len(values) // MAX_VALUES + 1], posinf=0, neginf=0)
 

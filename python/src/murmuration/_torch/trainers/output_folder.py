@@ -43,7 +43,7 @@ class OutputFolder:
             return {"path": folder}
         except Timeout:
             self._is_shared = True
-        except OSError, NotImplementedError:
+        except (OSError, NotImplementedError):
             # Without locks, there is no way to find out whether the folder is shared.
             if swarm.shard == 0:
                 return {"path": folder}
