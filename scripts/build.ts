@@ -35,6 +35,8 @@ const entries = [
   'api/index.ts',
   'api/swarm.ts',
   'test/campaign/main.ts',
+  'test/contract/compute-on-webgpu.ts',
+  'test/contract/gradient-worker.ts',
   'test/soak/main.ts',
   'test/soak/soak-loop.ts',
   'trainer/simulator/remote-trainers.ts',

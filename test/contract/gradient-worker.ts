@@ -4,7 +4,7 @@ import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compu
 import { initialParameters } from '../../trainer/models/initial-parameters.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
 
-// The body of a worker thread in compute.test.ts: posts the backend and the gradient of one fixed minibatch.
+// The body of a worker thread in compute-contract.ts: posts the backend and the gradient of one fixed minibatch.
 const compute = await createCompute({ topology: topologyOf('mlp-100').topology, ...workerData });
 const parameters = initialParameters(compute.layout, seededRandom(3));
 const gradient = new Float32Array(parameters.length);

@@ -1,0 +1,66 @@
+"""The GPU suite. It runs on CUDA where there is one, and otherwise in a small form on the CPU."""
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+import torch
+
+# Only a test that hangs takes this long. On a CPU, compilers share two cores with other tests.
+TIMEOUT = 200 if torch.cuda.is_available() else 600
+
+os.environ["PYTHONPATH"] = os.pathsep.join(
+    filter(None, [str(Path(__file__).parents[2] / "src"), os.getenv("PYTHONPATH")])
+)
+os.environ.update(HF_HUB_OFFLINE="1", OMP_NUM_THREADS="1", XLA_PYTHON_CLIENT_PREALLOCATE="false")
+os.environ.setdefault("TORCHINDUCTOR_COMPILE_THREADS", "2")
+
+
+def pytest_addoption(parser):
+    parser.addoption("--results", type=Path, metavar="FILE", help="append each test's figures there, as JSON Lines")
+
+
+def pytest_xdist_auto_num_workers():
+    """A test has two loops and two sidecars."""
+    return min(6, max(1, len(os.sched_getaffinity(0)) // 3))
+
+
+def pytest_terminal_summary(terminalreporter):
+    device = torch.cuda.get_device_name() if torch.cuda.is_available() else "the CPU in the small form, not a GPU"
+    terminalreporter.write_line(f"PyTorch {torch.__version__} ran on {device}.")
+    for report in terminalreporter.stats.get("passed", []):
+        if (figures := dict(report.user_properties)).get("adapter"):
+            kind = ", a software driver and not a GPU" if figures["isSoftware"] else ""
+            terminalreporter.write_line(f"WebGPU ran on {figures['adapter']}{kind}.")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item, call):
+    report = yield
+    if call.when == "call" and (path := item.config.getoption("results")):
+        outcome = {"test": item.name, "outcome": report.outcome, "seconds": round(report.duration, 1)}
+        with path.open("a") as results:
+            print(json.dumps(outcome | dict(item.user_properties)), file=results)
+    return report
+
+
+@pytest.fixture
+def run(tmp_path):
+    """Runs a command in a folder of its own, and returns its output. A failed test shows its standard error."""
+
+    def run(*command):
+        with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True, process_group=0) as process:
+            try:
+                output, _ = process.communicate(timeout=TIMEOUT)
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+        print(output)
+        assert process.returncode == 0
+        return output
+
+    return run

@@ -1,0 +1,21 @@
+"""The built-in trainer on WebGPU."""
+
+import json
+import os
+import re
+from pathlib import Path
+
+BUILD = Path(__file__).parents[3] / "dist"
+NODE = os.environ.get("MURMUR_NODE", "node")
+
+
+def test_webgpu_meets_the_compute_contract(run, record_property):
+    for name, value in json.loads(run(NODE, BUILD / "test/contract/compute-on-webgpu.js")).items():
+        record_property(name, value)
+
+
+def test_the_swarm_of_npm_start_reaches_its_target_on_webgpu(run, record_property):
+    output = run(NODE, BUILD / "bin/murmur.js", "run", "flock", "--backend", "webgpu")
+    record_property("time_to_target", re.search(r"^time to target +([\d.]+ \w+)", output, re.MULTILINE)[1])
+    assert re.search(r"^backend +webgpu", output, re.MULTILINE)
+    assert re.search(r"^shared weights +equal on all peers$", output, re.MULTILINE)
