@@ -3,7 +3,7 @@ import { referenceCosts } from '../../peer/planner/reference-costs.ts';
 import { planStream } from '../../peer/planner/stream-plan.ts';
 import { relativeTime, sidecarPassMs } from '../../peer/planner/time-to-result.ts';
 import { sidecarLimits } from '../sidecar/sidecar-config.ts';
-import { poolThreadsFor, RESERVED_CORES } from './sidecar-pool.ts';
+import { poolThreadsFor } from './sidecar-pool.ts';
 
 /** The shared sum, the residual and the weights as handed out. */
 const BYTES_PER_PARAMETER = 12;
@@ -11,6 +11,8 @@ const BYTES_PER_PARAMETER = 12;
 const BASE_BYTES = 140e6;
 /** The heap and the workspace of a thread of the pool. */
 const THREAD_BYTES = 30e6;
+/** One for the loop, and one for the sidecar. */
+const FEWEST_CORES = 2;
 /** More cores or peers are not needed if they would save less than this fraction of the time to a result. */
 const NEGLIGIBLE_GAIN = 0.05;
 
@@ -42,7 +44,7 @@ export interface LoopEstimate extends ExchangeEstimate {
 /** Returns what the planner would choose in the middle of a run on a GPU, if the host has slow cores. */
 export function estimateLoop(setup: LoopSetup): LoopEstimate {
   const fastest = estimateWith(setup, Number.POSITIVE_INFINITY).time;
-  let neededCores = RESERVED_CORES;
+  let neededCores = FEWEST_CORES;
   while (estimateWith(setup, neededCores).time > (1 + NEGLIGIBLE_GAIN) * fastest) neededCores++;
   return { ...estimateWith(setup, setup.cores ?? neededCores).estimate, neededCores };
 }

@@ -9,6 +9,7 @@ import { dataFieldsSchema, MAX_DATA_FIELDS } from '../../protocols/status/messag
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../src/config/check.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
+import { halfPrecisions } from '../../src/kernels/halves.ts';
 import type { Failure } from '../../src/support/errors.ts';
 import type { Pooled } from '../sidecar/evaluation/loop-evaluation.ts';
 import { fieldKinds } from '../sidecar/guards/data-check.ts';
@@ -20,7 +21,7 @@ import type { SyncPlan } from '../sidecar/syncing/loop-sync.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 16;
+export const SIDECAR_PROTOCOL_VERSION = 17;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -116,7 +117,12 @@ export const requestSchema = z.discriminatedUnion('op', [
   /** See `LoadedWeights`. */
   z.strictObject({ op: z.literal('load'), steps: count }),
   z.strictObject({ op: z.literal('settle'), steps: count.nullable() }),
-  z.strictObject({ op: z.literal('map'), stage, part: z.enum(['weights', 'indices', 'values']), path: z.string() }),
+  z.strictObject({
+    op: z.literal('map'),
+    stage,
+    part: z.enum(['weights', 'halves', 'indices', 'values']),
+    path: z.string(),
+  }),
   z.strictObject({
     op: z.literal('exchange'),
     stage,
@@ -128,6 +134,8 @@ export const requestSchema = z.discriminatedUnion('op', [
     waitedMs: z.number().min(0),
     /** See `ChangedRows`. The indices are 32-bit words in base64. */
     rows: z.array(z.tuple([count, z.string()])).max(MAX_TENSORS),
+    /** See `HalfRun`. */
+    halves: z.array(z.tuple([count, count, z.enum(halfPrecisions)])).max(MAX_TENSORS),
     /** Whether to `collect` early afterward. */
     collects: z.boolean(),
   }),

@@ -10,8 +10,11 @@ import { collectJob } from '../../peer/sync/collect-entries.ts';
 import { handOutJob } from '../../peer/sync/hand-out.ts';
 import { accumulateJob } from '../../peer/sync/rule/accumulate-job.ts';
 import { encodeJob } from '../../peer/sync/update-encoder.ts';
+import { codebookJob, refitJob, sampleJob, thresholdsJob } from '../../src/compression/named/refresh-jobs.ts';
 import { useSmallPages } from '../../src/kernels/workspace.ts';
 import { serveJobs } from '../../src/system/thread-pool.ts';
+import { prunedStepsJob } from '../sidecar/syncing/pruned-steps.ts';
+import { narrowJob, widenJob } from './half-runs.ts';
 
 useSmallPages();
 serveJobs(parentPort!, [
@@ -24,4 +27,11 @@ serveJobs(parentPort!, [
   surveyJob,
   hashJob,
   digestJob,
+  sampleJob,
+  thresholdsJob,
+  refitJob,
+  codebookJob,
+  prunedStepsJob,
+  widenJob,
+  narrowJob,
 ]);

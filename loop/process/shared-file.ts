@@ -2,9 +2,8 @@ import { closeSync, fstatSync, openSync, readSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
 import { mapFile, releasePages } from '../../src/kernels/mapped-memory.ts';
+import { asBytes } from '../../src/support/bytes.ts';
 import { temporaryFileError } from '../../src/system/temporary-file-error.ts';
-
-const WORD_BYTES = Float32Array.BYTES_PER_ELEMENT;
 
 /**
  * A file of 32-bit words that a client and its sidecar share. Where it cannot be mapped, `words` is a copy, which `load` and
@@ -26,13 +25,13 @@ export class SharedFile {
   }
 
   /** Call before reading a view of `words`. Returns that view. */
-  load(view: Float32Array): Float32Array {
+  load<View extends ArrayBufferView>(view: View): View {
     this.#copy(readSync, view);
     return view;
   }
 
   /** Call after writing a view of `words`. */
-  store(view: Float32Array): void {
+  store(view: ArrayBufferView): void {
     this.#copy(writeSync, view);
   }
 
@@ -42,16 +41,15 @@ export class SharedFile {
   }
 
   #copy(
-    transfer: (descriptor: number, view: Float32Array, from: number, bytes: number, at: number) => number,
-    view: Float32Array,
+    transfer: (descriptor: number, view: Uint8Array, from: number, bytes: number, at: number) => number,
+    view: ArrayBufferView,
   ): void {
     if (this.#isMapped) return;
     for (let done = 0; done < view.byteLength;) {
       const count = this.#guarded(() =>
-        transfer(this.#descriptor, view, done, view.byteLength - done, view.byteOffset + done),
+        transfer(this.#descriptor, asBytes(view), done, view.byteLength - done, view.byteOffset + done),
       );
-      if (count === 0)
-        throw new RangeError(`${this.path} has fewer than ${view.byteOffset / WORD_BYTES + view.length} words`);
+      if (count === 0) throw new RangeError(`${this.path} has fewer than ${view.byteOffset + view.byteLength} bytes`);
       done += count;
     }
   }

@@ -2,6 +2,7 @@ import { type Collected, entryCountOf } from '../../peer/sync/collect-entries.ts
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { sliceOf } from '../../src/kernels/workspace.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
+import { HalfRuns } from './half-runs.ts';
 import type { RequestOf } from './messages.ts';
 import { SharedFile } from './shared-file.ts';
 
@@ -23,9 +24,11 @@ export class Stages {
   /** Syncs the snapshot in a stage, and replaces it with the correction. Returns whether its steps were discarded. */
   async exchange(request: RequestOf<'exchange'>): Promise<boolean> {
     const { stage, offset, count, stepSize = null, steps, rows } = request;
-    const { sync } = this.#sidecar;
+    const { sync, weights } = this.#sidecar;
     const file = this.#files[stage]!.weights!;
     const values = file.load(sliceOf(file.words, 0, count));
+    const halves = request.halves.length > 0 && new HalfRuns(weights.pool, this.#files[stage]!.halves!, request.halves);
+    if (halves) await sync.run(halves.widen(values));
     const changed = new Map(
       rows.map(([tensor, text]) => [tensor, new Int32Array(new Uint8Array(Buffer.from(text, 'base64')).buffer)]),
     );
@@ -33,6 +36,7 @@ export class Stages {
     const isDiscarded = await sync.commit(request);
     await sync.run(sync.download({ values, isCorrection: true }, offset));
     file.store(values);
+    if (halves) await sync.run(halves.narrow(weights.handedOut(offset, count)));
     // A stage has room for the largest partition so far.
     releasePages(file.words.subarray(count));
     return isDiscarded;

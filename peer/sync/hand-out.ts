@@ -1,8 +1,13 @@
+import { compress, type TensorCompression } from '../../src/compression/named/compress.ts';
 import { addScaled, roundTo, toCorrection } from '../../src/kernels/elementwise.ts';
 import type { Job } from '../../src/kernels/job-pool.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { nextWeights, type WeightParts } from '../../src/kernels/vectors.ts';
+import { chunksOf } from '../../src/sum/delta.ts';
 import type { SyncedTensor } from './synced-tensor.ts';
+
+/** This many weights stay in the cache from one kernel to the next. */
+const STRIP = 2 ** 16;
 
 /** The buffer from which the training loop reads its next weights. */
 export interface Destination {
@@ -11,11 +16,13 @@ export interface Destination {
   readonly isCorrection: boolean;
 }
 
-/** The input of `deliver`: the computed weights, the precision to round them to, and the buffer to write them to. */
+/** The input of `deliver`: the computed weights, how to compress and round them, and the buffer to write them to. */
 export interface Finishing {
   readonly weights: Float32Array;
   readonly precision: SyncedTensor['precision'];
   readonly destination: Destination | null;
+  /** Null for dense weights. These begin at their tensor's entry `first`. */
+  readonly compression: (TensorCompression & { readonly first: number }) | null;
 }
 
 interface HandOutInput extends WeightParts, Finishing {
@@ -33,8 +40,8 @@ interface HandOutInput extends WeightParts, Finishing {
 export const handOutJob: Job<HandOutInput, void> = {
   name: 'handOut',
   run(input) {
-    const { weights, precision, destination, shift } = input;
-    const isFused = destination?.isCorrection && precision === 'float32' && shift === null;
+    const { weights, precision, destination, shift, compression } = input;
+    const isFused = destination?.isCorrection && precision === 'float32' && shift === null && compression === null;
     nextWeights(weights, input, input.unit, isFused ? destination.values : null);
     if (!input.keepsPages) releasePages(input.start);
     if (shift !== null) addScaled(weights, shift, -1);
@@ -42,9 +49,13 @@ export const handOutJob: Job<HandOutInput, void> = {
   },
 };
 
-/** Rounds weights to the loop's precision, and writes them to `destination`. */
-export function deliver({ weights, precision, destination }: Finishing): void {
-  if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, weights);
-  if (destination?.isCorrection) toCorrection(destination.values, weights);
-  else destination?.values.set(weights);
+/** Compresses weights, rounds them to the loop's precision, and writes them to `destination`. */
+export function deliver({ weights, precision, destination, compression }: Finishing): void {
+  for (const { low, high } of chunksOf({ low: 0, high: weights.length }, STRIP)) {
+    const strip = weights.subarray(low, high);
+    if (compression !== null) compress(strip, compression.first + low, compression);
+    if (precision === 'bfloat16' || precision === 'float16') roundTo(precision, strip);
+    if (destination?.isCorrection) toCorrection(destination.values.subarray(low, high), strip);
+    else destination?.values.set(strip, low);
+  }
 }

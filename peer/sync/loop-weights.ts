@@ -1,8 +1,9 @@
 import type { CompressionPlan } from '../../src/compression/named/plan.ts';
+import type { WeightTerms } from '../../src/compression/named/refresh-jobs.ts';
 import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
 import { magnitudeRange } from '../../src/kernels/dead-zone.ts';
 import { addScaled, sharedWeights } from '../../src/kernels/elementwise.ts';
-import { allocateFloats, inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
+import { allocateFloats, type JobPool } from '../../src/kernels/job-pool.ts';
 import type { RowScaling } from '../../src/kernels/vectors.ts';
 import { adviseHugePages } from '../../src/kernels/workspace.ts';
 import { chunksOf, type Range } from '../../src/sum/delta.ts';
@@ -97,7 +98,7 @@ export class LoopWeights {
     plan: CompressionPlan | null,
   ) {
     this.pool = pool;
-    this.compressor = plan && new ReplicaCompressor(layout, plan, (offset, count) => this.#uncompressed(offset, count));
+    this.compressor = plan && new ReplicaCompressor(layout, plan, { pool, termsOf: (range) => this.#termsOf(range) });
     this.#start = start;
     this.#startChunk = createChunk(layout.size);
     this.#layout = layout;
@@ -160,15 +161,10 @@ export class LoopWeights {
         precision,
         unit,
         handedOut: this.handedOut(offset, size),
-        mask: compressor?.maskOf(name) ?? null,
+        mask: compressor?.compressionOf(name).mask ?? null,
       };
     };
-    // The pruning masks exist only on this thread, so a compressed replica cannot use the pool.
-    return collectEntries(
-      { queue, layout: this.#layout, pool: compressor ? inlinePool : this.pool, targetOf },
-      ranges,
-      into,
-    );
+    return collectEntries({ queue, layout: this.#layout, pool: this.pool, targetOf }, ranges, into);
   }
 
   /** Reverts `collect` for a chunk of entries that the loop did not add to its weights. */
@@ -210,13 +206,13 @@ export class LoopWeights {
     const { sum, unit } = this.#accumulator;
     return this.pool.forEach(this.#partsOf(range, destination), handOutJob, {
       prepare: ({ part, finishing }) => ({
-        // With compression, rounding and delivery happen in `conclude`, after the weights are compressed.
-        ...(this.compressor === null
-          ? finishing
-          : { weights: finishing.weights, precision: 'float32' as const, destination: null }),
+        ...finishing(),
         start:
           this.#mappedBase(part) ??
-          this.#readBase(part.low, isSparseAt(part.low) ? new Float32Array(part.high - part.low) : finishing.weights),
+          this.#readBase(
+            part.low,
+            isSparseAt(part.low) ? new Float32Array(part.high - part.low) : this.#handedOutIn(part),
+          ),
         keepsPages: isSparseAt(part.low),
         sum: sum.values.subarray(part.low, part.high),
         residual: this.residual(part),
@@ -224,12 +220,11 @@ export class LoopWeights {
         shift: shiftOf(part),
         unit,
       }),
-      conclude: (_, { part, finishing }) => {
+      conclude: (_, { part }) => {
         if (isSparseAt(part.low)) {
           const { skipped, columns, first } = lookaheadAt(part.low);
           this.queue.zero(part, (position) => skipped[Math.floor((first + position - part.low) / columns)] === 0);
         } else this.queue.drop(part);
-        if (this.compressor !== null) this.#compressAndDeliver(part, finishing);
       },
     });
   }
@@ -238,8 +233,8 @@ export class LoopWeights {
   handOutStart(range: Range, destination: Destination | null): void {
     this.queue.drop(range);
     for (const { part, finishing } of this.#partsOf(range, destination)) {
-      this.#readStart(part.low, finishing.weights);
-      this.#compressAndDeliver(part, finishing);
+      this.#readStart(part.low, this.#handedOutIn(part));
+      deliver(finishing());
     }
   }
 
@@ -257,7 +252,8 @@ export class LoopWeights {
    */
   final(offset: number, count: number): Float32Array {
     if (this.keepsLast) return this.handedOut(offset, count);
-    const weights = this.#uncompressed(offset, count);
+    const weights = this.shared(offset, count);
+    if (this.phase.isPrivate) addScaled(weights, this.residual({ low: offset, high: offset + count }), 1);
     this.compressor?.compress(weights, offset);
     return weights;
   }
@@ -287,29 +283,40 @@ export class LoopWeights {
   }
 
   /** Returns the shared weights, plus the residual if this peer is fine-tuning without publishing. */
-  #uncompressed(offset: number, count: number): Float32Array {
-    const weights = this.shared(offset, count);
-    if (this.phase.isPrivate) addScaled(weights, this.residual({ low: offset, high: offset + count }), 1);
-    return weights;
+  #termsOf(range: Range): WeightTerms {
+    const { sum, unit } = this.#accumulator;
+    return {
+      start: this.#mappedBase(range) ?? this.#readBase(range.low, new Float32Array(range.high - range.low)),
+      sum: sum.values.subarray(range.low, range.high),
+      unit,
+      residual: this.phase.isPrivate ? this.residual(range) : null,
+    };
   }
 
-  /** Splits a range into parts, one per job. */
-  #partsOf(range: Range, whole: Destination | null): { part: Range; finishing: Finishing }[] {
-    return [...tensorSlices(this.#layout, range)].flatMap((slice) =>
+  #handedOutIn({ low, high }: Range): Float32Array {
+    return this.#handedOut.subarray(low, high);
+  }
+
+  /** Splits a range into parts, one per job. A refresh may change a part's compression until its job begins. */
+  #partsOf(range: Range, whole: Destination | null): { part: Range; finishing: () => Finishing }[] {
+    return [...tensorSlices(this.#layout, range)].flatMap(({ tensor, ...slice }) =>
       chunksOf(slice, JOB_VALUES).map((part) => {
-        const weights = this.#handedOut.subarray(part.low, part.high);
         const destination = whole && {
           ...whole,
           values: whole.values.subarray(part.low - range.low, part.high - range.low),
         };
-        return { part, finishing: { weights, precision: slice.tensor.precision, destination } };
+        const finishing = (): Finishing => ({
+          weights: this.#handedOutIn(part),
+          precision: tensor.precision,
+          destination,
+          compression:
+            this.compressor === null || this.phase.isDense
+              ? null
+              : { ...this.compressor.compressionOf(tensor.name), first: part.low - tensor.offset },
+        });
+        return { part, finishing };
       }),
     );
-  }
-
-  #compressAndDeliver({ low }: Range, finishing: Finishing): void {
-    if (!this.phase.isDense) this.compressor?.compress(finishing.weights, low);
-    deliver(finishing);
   }
 
   /** Like `#readBase`, but returns a view of the memory-mapped file, or null if a copy is needed. */

@@ -34,7 +34,7 @@ from support import PINNED_PLAN, ROOT, faults_in, in_process, places
 PORTABLE_OPERATORS = {
     *("add_", "cat", "clamp_min_", "copy_", "count_nonzero", "div", "index_add_", "index_select", "linalg_vector_norm"),
     *("max", "maximum", "nan_to_num", "nan_to_num_", "remainder", "stack", "sub", "zero_", "zeros_like"),
-    *("gt", "where"),
+    *("gt", "neg_", "where"),
 }
 
 

@@ -11,7 +11,7 @@ export function recoverySteps(maxSteps: number): number {
 }
 /** Most of the loss from pruning is regained in this many steps, and batch norm statistics have settled. */
 const MAX_RECOVERY_STEPS = 50;
-/** The number of mask and codebook refreshes over a whole run. Each costs about as much as a training step. */
+/** The most mask and codebook refreshes over a whole run. Each costs about as much as a training step. */
 export const REFRESHES = 150;
 /**
  * Hysteresis for the mask: a weight is pruned below `PRUNE_BELOW` times the threshold, and restored above

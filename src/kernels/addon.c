@@ -86,6 +86,18 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(addRowMagnitudes, A(0), A(1), A(2), A(3), I(4), I(5), I(6), I(7)) \
   PROCEDURE(addDenseRowMagnitudes, A(0), A(1), A(2), I(3), I(4), I(5)) \
   PROCEDURE(greatestBits, A(0), A(1), I(2)) \
+  PROCEDURE(applyMask, A(0), A(1), I(2)) \
+  PROCEDURE(toScores, A(0), A(1), A(2), I(3), F(4)) \
+  PROCEDURE(keepFrom, A(0), A(1), I(2), F(3)) \
+  PROCEDURE(keepTwoOfFour, A(0), A(1), I(2), I(3)) \
+  PROCEDURE(dropPrunedSteps, A(0), A(1), A(2), A(3), I(4)) \
+  PROCEDURE(measureGroups, A(0), A(1), I(2), I(3), I(4), I(5)) \
+  PROCEDURE(roundToGrid, A(0), A(1), I(2), I(3), I(4), I(5), F(6)) \
+  PROCEDURE(roundToCodebook, A(0), A(1), A(2), I(3), I(4)) \
+  PROCEDURE(fromBfloat16, A(0), A(1), I(2)) \
+  PROCEDURE(toBfloat16, A(0), A(1), I(2)) \
+  PROCEDURE(fromFloat16, A(0), A(1), I(2)) \
+  PROCEDURE(toFloat16, A(0), A(1), I(2)) \
   FUNCTION(standardizeFloats, A(0), A(1), A(2), A(3), I(4), F(5)) \
   FUNCTION(standardizeDoubles, A(0), A(1), A(2), A(3), I(4), F(5)) \
   FUNCTION(mapFile, I(0), I(1), I(2)) \

@@ -1,6 +1,7 @@
 /** Runs the kernels of kernels.c: natively where a prebuilt addon loads, and otherwise in WebAssembly. */
 
 import { createRequire } from 'node:module';
+import { asBytes } from '../support/bytes.ts';
 import { MODULE_BASE64 } from './module.ts';
 
 const PAGE_BYTES = 2 ** 16;
@@ -21,8 +22,10 @@ const CACHE_LINE_BYTES = 64;
 const MIN_HUGE_BYTES = 2 ** 22;
 
 export type Vector = Float32Array | Int32Array | Uint32Array;
+/** An array that a kernel reads or writes. */
+type Operand = Vector | Uint16Array | Uint8Array;
 export type Build = 'avx512' | 'avx2' | 'wasm';
-type Addon = Readonly<Record<string, (...operands: (Vector | number)[]) => number>>;
+type Addon = Readonly<Record<string, (...operands: (Operand | number)[]) => number>>;
 
 let wasm: ReturnType<typeof instantiate> | undefined;
 let addon: Addon | null | undefined;
@@ -58,26 +61,31 @@ export function allocate(length: number): Float32Array {
 
 /** Returns values that the kernels can use in place. For WebAssembly, that may be a copy in the workspace. */
 export function resident(values: Vector): Float32Array {
-  const floats = floatsOf(values);
-  if (isNative() || values.buffer === wasm?.memory) return floats;
-  const copy = allocate(values.length);
-  copy.set(floats);
+  const { buffer, byteOffset } = isNative() ? values : inWorkspace(values);
+  return new Float32Array(buffer, byteOffset, values.length);
+}
+
+function inWorkspace(values: Operand): Uint8Array {
+  const bytes = asBytes(values);
+  if (values.buffer === wasm?.memory) return bytes;
+  const copy = asBytes(allocate(Math.ceil(bytes.length / Float32Array.BYTES_PER_ELEMENT))).subarray(0, bytes.length);
+  copy.set(bytes);
   return copy;
 }
 
 /** Calls a kernel with the arrays that it writes, those that it only reads, and its numbers. It checks no bounds. */
 export function run(
   kernel: string,
-  outputs: readonly Vector[],
-  inputs: readonly Vector[],
+  outputs: readonly Operand[],
+  inputs: readonly Operand[],
   ...numbers: number[]
 ): number {
   if (isNative()) return addon![kernel]!(...outputs, ...inputs, ...numbers);
   return withWorkspace(() => {
-    const arrays = [...outputs, ...inputs].map(resident);
+    const arrays = [...outputs, ...inputs].map(inWorkspace);
     const result = wasm!.kernels[kernel]!(...arrays.map(({ byteOffset }) => byteOffset), ...numbers);
     for (const [index, output] of outputs.entries())
-      if (output.buffer !== wasm!.memory) floatsOf(output).set(arrays[index]!);
+      if (output.buffer !== wasm!.memory) asBytes(output).set(arrays[index]!);
     return result;
   });
 }
@@ -88,7 +96,7 @@ export function stripEntries(): number {
 }
 
 /** Like `subarray`, but throws instead of returning fewer entries than a kernel will access. */
-export function sliceOf<T extends Vector>(vector: T, low: number, high: number): T {
+export function sliceOf<T extends Operand>(vector: T, low: number, high: number): T {
   if (!(low >= 0 && high <= vector.length)) throw new RangeError('an operand of a kernel is too short');
   return vector.subarray(low, high) as T;
 }
@@ -133,10 +141,6 @@ function loadAddon(build: Build): Addon | null {
     loadProblem = (error as Error).message.split('\n')[0]!;
   }
   return null;
-}
-
-function floatsOf({ buffer, byteOffset, length }: Vector): Float32Array {
-  return new Float32Array(buffer, byteOffset, length);
 }
 
 /** Creates an instance of kernels.c with this many bytes of memory after its first page, which holds the stack. */

@@ -3,7 +3,7 @@
 import { type Mapping, mappingOf, openMapping } from '../kernels/mapped-memory.ts';
 import type { Staging } from './staging.ts';
 
-const VIEW_TYPES = [Float32Array, Int32Array, Uint32Array, Uint8Array] as const;
+const VIEW_TYPES = [Float32Array, Int32Array, Uint32Array, Uint16Array, Uint8Array] as const;
 
 type View = InstanceType<(typeof VIEW_TYPES)[number]>;
 type ViewType = new (buffer: ArrayBufferLike, byteOffset: number, length: number) => unknown;

@@ -6,10 +6,13 @@ import type { ReplicaCompressor } from '../../../src/compression/named/replica-c
 import {
   ALTERNATE_TO,
   compressionProgress,
+  PRUNE_TO,
+  QUANTIZE_FROM,
   QUANTIZED_FROM,
   REFRESHES,
   recoverySteps,
 } from '../../../src/compression/schedule.ts';
+import type { Range } from '../../../src/sum/delta.ts';
 import { asBytes } from '../../../src/support/bytes.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { LoopSchedule } from '../loop-schedule.ts';
@@ -36,7 +39,9 @@ export interface CompressedReplica {
 export class LoopCompression {
   readonly #components: LoopCompressionComponents;
   readonly #parameters: number;
+  /** The progress at the last refresh. */
   #refreshedAt = -1;
+  #syncedSinceRefresh = 0;
   /** Whether this process has joined after compression began. */
   #isLate = false;
   #running: Promise<void> | null = null;
@@ -64,19 +69,13 @@ export class LoopCompression {
   /** Call once the peer has joined. */
   begin(): Promise<void> {
     this.#isLate = this.#progress >= this.#components.compressor.startsAt;
-    return this.refreshIfDue();
+    return this.#refreshIfDue();
   }
 
-  /** Call after each sync. A refresh that is due while another runs waits for a later sync. */
-  async refreshIfDue(): Promise<void> {
-    const { compressor, pause } = this.#components;
-    const progress = this.#progress;
-    const due = Math.floor(progress * REFRESHES);
-    if (this.#running !== null || progress < compressor.startsAt || due <= this.#refreshedAt) return;
-    this.#refreshedAt = due;
-    this.#running = runInSlices(compressor.refresh(progress), pause);
-    await this.#running;
-    this.#running = null;
+  /** Call after each sync, with its range. */
+  afterSync({ low, high }: Range): Promise<void> {
+    this.#syncedSinceRefresh += high - low;
+    return this.#refreshIfDue();
   }
 
   /**
@@ -122,6 +121,24 @@ export class LoopCompression {
       sparsity: zeros / this.#parameters,
       bits: isTrained ? compressor.plan.bits : null,
     };
+  }
+
+  /**
+   * A refresh that is due while another runs waits for a later sync. The loop gets each weight once per pass, so more
+   * refreshes than that would be wasted, except for those that begin a stage of the schedule.
+   */
+  async #refreshIfDue(): Promise<void> {
+    const { compressor, pause } = this.#components;
+    const [before, progress] = [this.#refreshedAt, this.#progress];
+    if (this.#running !== null || progress < compressor.startsAt) return;
+    const beginsStage = [compressor.startsAt, PRUNE_TO, QUANTIZE_FROM].some((at) => before < at && at <= progress);
+    const isDue = Math.floor(progress * REFRESHES) > Math.floor(before * REFRESHES);
+    if (!beginsStage && !(isDue && this.#syncedSinceRefresh >= this.#parameters)) return;
+    this.#refreshedAt = progress;
+    this.#syncedSinceRefresh = 0;
+    this.#running = runInSlices(compressor.refresh(progress), pause);
+    await this.#running;
+    this.#running = null;
   }
 
   /** Whether this process has compressed the weights all at once, and has hardly trained since. */

@@ -24,6 +24,7 @@ import type { ModelTensor } from '../model-layout.ts';
 import type { LoopState } from '../storage/loop-state.ts';
 import type { LoopCompression } from './loop-compression.ts';
 import type { LoopPriority } from './loop-priority.ts';
+import { copyWithoutPrunedSteps } from './pruned-steps.ts';
 import { SyncTimer } from './sync-timer.ts';
 
 /** An accelerator works behind its host, so the next sync has to begin before the host has the result of the last. */
@@ -234,7 +235,7 @@ export class LoopSync {
     }
     status.advance(synced.steps);
     warnings.check(synced.steps);
-    if (compression !== null) supervise(compression.refreshIfDue());
+    if (compression !== null) supervise(compression.afterSync(this.#partitions.range));
     // After a sync of the whole model, the plan may be to wait briefly for the other peers' updates.
     if (this.#partitions.partition === null) this.timer.waited(await engine.rounds.wait());
     return isDiscarded;
@@ -335,12 +336,12 @@ export class LoopSync {
     const { compressor, phase } = weights;
     const freezesPruned =
       compressor !== null && !weights.keepsLast && (phase.isMixed || !regrows(compressor.plan.density));
-    let values = freezesPruned ? this.#copyOf(uploaded) : uploaded;
+    let values = freezesPruned ? this.#corrected.take(uploaded.length) : uploaded;
+    if (freezesPruned) yield* copyWithoutPrunedSteps(weights, this.#layout, { uploaded, offset }, values);
     for (const chunk of chunks) {
       const before = weights.handedOut(chunk.low, chunk.high - chunk.low);
       const after = () => values.subarray(chunk.low - offset, chunk.high - offset);
       const steps = this.#partitions.cursor.stepsSince(chunk) + (this.#lastSteps ?? syncedSteps);
-      if (freezesPruned) compressor.dropPrunedSteps(before, after(), chunk.low);
       this.#hasChanged ||= !isSame(before, after());
       // An edit just before the end is no step.
       if (!monitor.accepts(before, after(), chunk.low, this.#lastSteps === 0 ? 0 : steps)) {

@@ -33,26 +33,31 @@ TIMEOUT = 240
 Figures = dict[str, Any]
 
 
+class MeasurementError(Exception):
+    pass
+
+
 @dataclass
 class Runner:
     folder: Path
-    results: Path | None
+    """Where the scripts run."""
+    out: Path
 
     def measure(self, script: str, name: str, peers: int, **case: object) -> Figures:
         """Runs a script as each of the peers, and records the figures that the first has reported."""
         began = time.perf_counter()
-        launcher = [sys.executable, "-m", "murmuration", "exec", f"--peers={peers}", "--"] if peers > 1 else []
+        murmur = [sys.executable, "-m", "murmuration"]
+        launcher = [*murmur, "exec", f"--peers={peers}", f"--out={self.out / name}", "--"] if peers > 1 else []
         case |= {"name": name, "peers": peers, "bits": BITS}
         self._run([*launcher, sys.executable, Path(__file__).with_name(script).absolute(), json.dumps(case)], name)
         figures: Figures = json.loads((self.folder / f"{name}.json").read_text())
-        if self.results is not None:
-            run = {"device": DEVICE_NAME, "torch": torch.__version__, "took": round(time.perf_counter() - began)}
-            with self.results.open("a") as file:
-                print(json.dumps(run | case | figures), file=file)
+        run = {"device": DEVICE_NAME, "torch": torch.__version__, "took": round(time.perf_counter() - began)}
+        with (self.out / "results.jsonl").open("a") as file:
+            print(json.dumps(run | case | figures), file=file)
         return figures
 
     def _run(self, command: list[str | Path], name: str) -> None:
-        log = self.folder / f"{name}.log"
+        log = self.out / f"{name}.log"
         place = {"cwd": self.folder, "env": {**os.environ, "OMP_NUM_THREADS": "1"}, "process_group": 0}
         with log.open("w") as output, subprocess.Popen(command, stdout=output, stderr=output, **place) as process:
             try:
@@ -62,7 +67,7 @@ class Runner:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
         if process.returncode != 0:
-            sys.exit(f"{log.read_text()}\n{name} has failed, or has taken more than {TIMEOUT} seconds.")
+            raise MeasurementError(f"{name} has failed, or has taken more than {TIMEOUT} seconds. See {log}.")
 
 
 def print_overhead(runner: Runner, size: str, step_seconds: float, steps: int, replica: str) -> None:
@@ -104,27 +109,32 @@ def print_block(title: str, lines: dict[str, str]) -> None:
     print(f"\n{title}", *(f"  {name:16}{value}" for name, value in lines.items()), sep="\n", flush=True)
 
 
-def main() -> None:
+def main() -> int:
     overheads = {
         f"{case[0]}-{replica}": (*case, replica) for case in OVERHEAD_CASES for replica in ("dense", "compressed")
     }
     names = [*overheads, "speed-up"]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", nargs="+", choices=names, default=names, help="the measurements to run")
-    parser.add_argument("--results", type=Path, metavar="FILE", help="append each run's figures there, as JSON Lines")
+    parser.add_argument("--out", type=Path, default="runs/gpu-benchmark", metavar="FOLDER", help="default: %(default)s")
     options = parser.parse_args()
     source = str(Path(__file__).absolute().parents[2] / "src")
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [source, os.environ.get("PYTHONPATH")]))
     print(f"PyTorch {torch.__version__} runs on {DEVICE_NAME}.", flush=True)
+    options.out.mkdir(parents=True, exist_ok=True)
+    status = 0
     with tempfile.TemporaryDirectory() as folder:
-        runner = Runner(Path(folder), options.results)
+        runner = Runner(Path(folder), options.out.absolute())
         write_corpus(runner.folder, CORPUS_BYTES)
         for name in options.only:
-            if name in overheads:
-                print_overhead(runner, *overheads[name])
-            else:
-                print_speed_up(runner)
+            try:
+                print_overhead(runner, *overheads[name]) if name in overheads else print_speed_up(runner)
+            except MeasurementError as error:
+                print(f"\n{error}", flush=True)
+                status = 1
+    print(f"\nThe figures, logs and reports are in {options.out}.")
+    return status
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

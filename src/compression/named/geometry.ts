@@ -1,3 +1,5 @@
+import type { Groups } from '../../kernels/levels.ts';
+
 /** Which axis of a weight holds its layer's outputs: the first in PyTorch, and the last in TensorFlow.js and GPT-2. */
 export const outputAxes = ['first', 'last'] as const;
 export type OutputAxis = (typeof outputAxes)[number];
@@ -5,12 +7,6 @@ export type OutputAxis = (typeof outputAxes)[number];
 export interface WeightShape {
   readonly shape: readonly number[];
   readonly outputAxis: OutputAxis;
-}
-
-/** Divides a row-major tensor into groups of `size` entries that lie `stride` apart. */
-export interface Groups {
-  readonly size: number;
-  readonly stride: number;
 }
 
 export function productOf(shape: readonly number[]): number {

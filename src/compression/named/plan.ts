@@ -1,10 +1,10 @@
 import * as z from 'zod';
+import { BLOCK } from '../../kernels/masks.ts';
 import type { Placed, TensorLayout, TensorSpec } from '../../sum/tensor-layout.ts';
 import { configError } from '../../support/errors.ts';
 import { lookUpRegistered } from '../../support/registered.ts';
 import { MAX_LEVELS } from '../coded-tensor.ts';
 import { layerAdaptivePruner, type MagnitudePruner, magnitudePruners } from '../pruners/magnitude.ts';
-import { BLOCK } from '../pruners/two-of-four.ts';
 import type { Quantizer } from '../quantizers/quantizer.ts';
 import { DEFAULT_QUANTIZER, quantizers } from '../quantizers/quantizers.ts';
 import { fanInOf, inputChannels, type OutputAxis } from './geometry.ts';

@@ -74,7 +74,7 @@ test('no private array is broadcast, and each job still reads its own', async ()
 });
 
 test('the pool follows the cores and the size of the model', () => {
-  expect([2, 3, 4, 7, 64].map((cores) => poolThreadsFor(1e9, cores))).toEqual([0, 0, 2, 5, 8]);
+  expect([2, 3, 8, 32, 224].map((cores) => poolThreadsFor(1e9, cores))).toEqual([0, 2, 7, 31, 64]);
   expect([1e7, 26e6].map((parameters) => poolThreadsFor(parameters, 64))).toEqual([0, 3]);
   expect(() => startSidecarPool(1e9, { MURMUR_THREADS: 'all' })).toThrow(/MURMUR_THREADS/);
 });

@@ -1,6 +1,6 @@
 import { inputChannels } from '../../../src/compression/named/geometry.ts';
 import { evenPruner } from '../../../src/compression/pruners/magnitude.ts';
-import { BLOCK, keepTwoOfFour } from '../../../src/compression/pruners/two-of-four.ts';
+import { BLOCK, keepTwoOfFour } from '../../../src/kernels/masks.ts';
 import { kernelsOf } from './filters.ts';
 import type { Pruner } from './pruner.ts';
 

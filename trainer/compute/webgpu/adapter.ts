@@ -15,7 +15,9 @@ export const WEBGPU_FOLDER = 'webgpu';
 
 /** The part of the WebGPU `GPU` interface that is used here. Node's type declarations lack it. */
 interface Gpu {
-  requestAdapter(): Promise<{ readonly info: { readonly device: string; readonly isFallbackAdapter?: boolean } } | null>;
+  requestAdapter(): Promise<{
+    readonly info: { readonly device: string; readonly isFallbackAdapter?: boolean };
+  } | null>;
 }
 
 /** Kept for the life of the process, so that it is not garbage-collected while its devices are in use. */

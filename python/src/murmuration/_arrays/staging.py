@@ -21,7 +21,7 @@ class Stage:
     has_arrived = True
 
     def __init__(self) -> None:
-        self.dense, self.indices, self.values = SharedBuffer(), SharedBuffer(), SharedBuffer()
+        self.dense, self.halves, self.indices, self.values = (SharedBuffer() for _ in range(4))
         self._parts: Sequence[Pending] = ()
         self._step_size: Callable[[], float] = float
         self._lock = threading.Lock()
@@ -42,6 +42,9 @@ class Stage:
                 vector_of(self.dense)[at : at + len(values)] = values
                 at += len(values)
             return self._step_size()
+
+    def half_runs(self) -> list[tuple[int, int, str]]:
+        return []
 
     def changed_rows(self) -> list[tuple[int, bytearray]]:
         return []

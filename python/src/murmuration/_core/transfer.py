@@ -2,6 +2,7 @@
 
 import base64
 import collections
+import math
 import mmap
 import os
 from collections.abc import Sequence
@@ -53,14 +54,18 @@ class Transfer:
 
     def exchange(self, index: int, partition: Partition, **fields: Any) -> tuple[dict[str, Any], Collected]:
         """Syncs the snapshot in a stage, and leaves the correction there."""
-        dense, count = self._stages[index].dense, partition["high"] - partition["low"]
+        stage, count = self._stages[index], partition["high"] - partition["low"]
         self.map(index)
-        dense.before_request(count)
-        rows = [(tensor, base64.b64encode(words).decode()) for tensor, words in self._stages[index].changed_rows()]
+        halves = stage.half_runs()
+        sizes = {stage.dense: count, stage.halves: math.ceil(count / 2) if halves else 0}
+        for buffer, words in sizes.items():
+            buffer.before_request(words)
+        rows = [(tensor, base64.b64encode(words).decode()) for tensor, words in stage.changed_rows()]
         response = self._sidecar.request(
-            "exchange", stage=index, offset=partition["low"], count=count, rows=rows, **fields
+            "exchange", stage=index, offset=partition["low"], count=count, rows=rows, halves=halves, **fields
         )
-        dense.after_response(count)
+        for buffer, words in sizes.items():
+            buffer.after_response(words)
         return response, self._receive_entries(index, response.pop("collected"))
 
     def collect(self, index: int, is_early: bool) -> Collected:
@@ -72,7 +77,8 @@ class Transfer:
     def map(self, index: int) -> None:
         """Has the peer map the buffers of a stage that are new."""
         stage = self._stages[index]
-        for part, buffer in {"weights": stage.dense, "indices": stage.indices, "values": stage.values}.items():
+        parts = {"weights": stage.dense, "halves": stage.halves, "indices": stage.indices, "values": stage.values}
+        for part, buffer in parts.items():
             if buffer.size != self._mapped_sizes.get(buffer, 0):
                 self._sidecar.request("map", stage=index, part=part, path=buffer.memory.path)
                 self._mapped_sizes[buffer] = buffer.size

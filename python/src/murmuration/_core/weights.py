@@ -47,6 +47,10 @@ class Stage(Protocol):
         """The snapshot. The peer replaces it with the difference of the next weights from it: the correction."""
 
     @property
+    def halves(self) -> SharedBuffer:
+        """The parts of the snapshot that `half_runs` names, in 16 bits. The peer puts the next weights there."""
+
+    @property
     def indices(self) -> SharedBuffer:
         """The indices of received entries within their tensors, as int32."""
 
@@ -60,6 +64,9 @@ class Stage(Protocol):
 
     def wait(self) -> float:
         """Waits for the snapshot, and returns the step size that came with it."""
+
+    def half_runs(self) -> list[tuple[int, int, str]]:
+        """Returns the start, the end and the precision of each part of the snapshot that `dense` lacks."""
 
     def changed_rows(self) -> list[tuple[int, bytearray]]:
         """For each table of which the snapshot holds only some rows, returns its index, and those rows as int32."""

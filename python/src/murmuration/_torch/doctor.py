@@ -114,7 +114,11 @@ def copies_are_exact(device: str) -> bool:
             each.data.mul_(2)
         weights.snapshot(0, partition)
         stage.wait()
+        # The sidecar would widen the 16-bit weights. Their next values are zeros, like those of the others.
+        for low, high, _ in stage.half_runs():
+            stage.dense.host[low:high] = stage.halves.host.view(model.half_matrix.dtype)[low:high]
         snapshot = stage.dense.host[:count].clone()
+        stage.halves.host.zero_()
         stage.dense.host.neg_()
         stage.indices.host.copy_(torch.arange(0, 257_000, 257, device="cpu").repeat(len(tensors)))
         stage.values.host.fill_(0.25)

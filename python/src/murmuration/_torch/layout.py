@@ -7,7 +7,9 @@ import torch
 from torch import Tensor
 
 from .._core.concatenation import Slice
+from .device import CPU
 from .group import Group
+from .model_tensor import PRECISIONS
 from .tracked_model import TrackedModel
 from .views import storage_indices, storage_of, views
 
@@ -22,6 +24,15 @@ class Layout:
     def __init__(self, model: TrackedModel, group: Group) -> None:
         self._model = model
         self._group = group
+
+    @property
+    def has_halves(self) -> bool:
+        """Whether any weights cross a device's bus as 16 bits."""
+        return any(each.tensor.device != CPU and each.data.dtype in PRECISIONS for each in self._model.trainable)
+
+    def bus_dtype(self, part: Slice) -> torch.dtype:
+        dtype = self._model.tensors[part.name].data.dtype
+        return dtype if dtype in PRECISIONS else torch.float32
 
     def runs(self, slices: Sequence[Slice]) -> Iterator[tuple[torch.device, list[Slice]]]:
         """Groups consecutive slices by the device that their vector has to be on."""

@@ -57,10 +57,14 @@ class StageBuffer(SharedBuffer):
             self._on_devices[device] = link_to(device).allocate(len(self.host), self.host.dtype)
         return self._on_devices[device]
 
-    def uploaded(self, device: torch.device, part: slice) -> Tensor:
-        on_device = self.on(device)[part]
+    def download(self, device: torch.device, part: slice, dtype: torch.dtype) -> None:
+        """Begins to copy a part to the host. Its bounds count values of `dtype`."""
+        link_to(device).download(self.host.view(dtype)[part], self.on(device).view(dtype)[part])
+
+    def uploaded(self, device: torch.device, part: slice, dtype: torch.dtype | None = None) -> Tensor:
+        host, on_device = (each.view(dtype or each.dtype)[part] for each in (self.host, self.on(device)))
         if device != CPU and not self.is_prefetched:
-            link_to(device).upload(on_device, self.host[part])
+            link_to(device).upload(on_device, host)
         return on_device
 
 

@@ -1,4 +1,5 @@
 import { toHalf } from '../../../entropy-coding/half.ts';
+import { fromHalves, toHalves } from '../../../kernels/halves.ts';
 import { asBytes } from '../../../support/bytes.ts';
 import type { Dtype } from './header.ts';
 
@@ -21,10 +22,8 @@ export function wordsOf({ buffer, byteOffset, length }: Uint8Array, dtype: Float
 export function toFloats(bytes: Uint8Array, dtype: FloatType): Float32Array {
   const words = wordsOf(bytes, dtype);
   if (dtype === 'F32') return new Float32Array(words.buffer, words.byteOffset, words.length);
-  if (dtype === 'F16') return new Float32Array(new Float16Array(words.buffer, words.byteOffset, words.length));
   const values = new Float32Array(words.length);
-  const bits = new Uint32Array(values.buffer);
-  for (let i = 0; i < words.length; i++) bits[i] = words[i]! << 16;
+  fromHalves(values, words as Uint16Array, dtype === 'F16' ? 'float16' : 'bfloat16');
   return values;
 }
 
@@ -37,7 +36,6 @@ export function fromFloats(values: Float32Array, dtype: FloatType): Uint8Array {
     return asBytes(halves);
   }
   const words = new Uint16Array(values.length);
-  const bits = new Uint32Array(values.buffer, values.byteOffset, values.length);
-  for (let i = 0; i < words.length; i++) words[i] = (bits[i]! + 0x7fff + ((bits[i]! >>> 16) & 1)) >>> 16;
+  toHalves(words, values, 'bfloat16');
   return asBytes(words);
 }

@@ -1,5 +1,6 @@
-import { forEachRun, type Groups, scaleGroups } from '../../../compression/named/geometry.ts';
-import { largestInteger, measureGroups } from '../../../compression/quantizers/group-wise.ts';
+import { forEachRun, scaleGroups } from '../../../compression/named/geometry.ts';
+import { largestInteger } from '../../../compression/quantizers/group-wise.ts';
+import { type Groups, measureGroups } from '../../../kernels/levels.ts';
 import { type FloatType, fromFloats, toFloats, wordsOf } from './floats.ts';
 import type { BlockShape } from './header.ts';
 

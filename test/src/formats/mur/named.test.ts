@@ -11,6 +11,7 @@ import { concatenate } from '../../../../src/sum/tensor-layout.ts';
 import { isFailure } from '../../../../src/support/errors.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { runAtOnce } from '../../../../src/support/sliced-task.ts';
+import { sourceOf } from '../../../support/weight-source.ts';
 
 const cursorOf = (bytes: Uint8Array) =>
   new FileCursor((into, position) => into.set(bytes.subarray(position, position + into.length)), 0, bytes.length);
@@ -38,7 +39,7 @@ function compressed(shape: number[], outputAxis: 'first' | 'last', dtype: FloatT
   const weights = Float32Array.from({ length: productOf(shape) }, () => (random.below(2 ** 20) - 2 ** 19) / 2 ** 22);
   const layout = concatenate([{ name: 'w', shape, outputAxis, precision: precisions[dtype] }]);
   const plan = planCompression(layout, options)!;
-  const compressor = new ReplicaCompressor(layout, plan, (offset, count) => weights.slice(offset, offset + count));
+  const compressor = new ReplicaCompressor(layout, plan, sourceOf(weights));
   runAtOnce(compressor.refresh(1));
   for (let at = 0; at < weights.length; at += 997) compressor.compress(weights.subarray(at, at + 997), at);
   const { groupSize } = plan.tensors[0]!;
