@@ -1,7 +1,6 @@
 import type { Benchmark } from './benchmark.ts';
 import { ddpHosts } from './ddp-hosts.ts';
 import { features } from './features/features.ts';
-import { gpu } from './gpu.ts';
 import { homes } from './homes.ts';
 import { largeModels } from './large-models.ts';
 import { manyPeers } from './many-peers.ts';
@@ -29,7 +28,6 @@ export const benchmarks: readonly Benchmark[] = [
   forwarding,
   swarmSize,
   ddpHosts,
-  gpu,
   sidecarSpeed,
   homes,
 ];

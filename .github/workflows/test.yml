@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [slow --shard 1/2, slow --shard 2/2, datasets, native, webgpu, python, frameworks, registries, root]
+        suite: [slow --shard 1/2, slow --shard 2/2, datasets, native, webgpu, python, frameworks, gpu, registries, root]
     runs-on: ubuntu-latest
     # The packages are Debian's, and network namespaces need privileges.
     container: { image: "node:26-bookworm", options: --privileged --init --shm-size 2g }

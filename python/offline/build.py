@@ -45,8 +45,8 @@ def pip_install(target: Path, *names: str) -> None:
     """Installs the locked versions, in builds that suit any Python from 3.12 on."""
     platforms = [f"--platform=manylinux{each}_x86_64" for each in ("2014", "_2_28")]
     options = ["--quiet", "--no-compile", "--only-binary=:all:", "--python-version=3.12", "--root-user-action=ignore"]
-    locked = ["--constraint", ROOT / "python/requirements/constraints.txt"]
-    run(sys.executable, "-m", "pip", "install", *options, *platforms, *locked, "--target", target, *names)
+    locked = f"--constraint={ROOT / 'python/requirements/constraints.txt'}"
+    run(sys.executable, "-m", "pip", "install", *options, *platforms, locked, "--target", target, *names)
 
 
 def add_package(stage: Path, scratch: Path) -> None:
@@ -78,8 +78,9 @@ def add_node(stage: Path, scratch: Path) -> None:
 
 def add_webgpu(stage: Path, scratch: Path) -> None:
     # The setup fails its last check on a machine without a GPU, when the files are already there.
-    command = ["node", ROOT / "dist/bin/murmur.js", "setup", "webgpu"]
-    setup = subprocess.run(command, env={**os.environ, "MURMUR_TENSORFLOW": scratch}, capture_output=True, text=True)
+    command = ["node", str(ROOT / "dist/bin/murmur.js"), "setup", "webgpu"]
+    environment = {**os.environ, "MURMUR_TENSORFLOW": str(scratch)}
+    setup = subprocess.run(command, env=environment, capture_output=True, text=True)
     installed, modules = scratch / "webgpu/node_modules", stage / "package/dist/node_modules"
     if not installed.exists():
         sys.exit(setup.stderr)

@@ -1,4 +1,4 @@
-"""The client's code for GPUs, on a simulated one and on fake CUDA tensors."""
+"""What the GPU suite cannot show on a CPU: races, waits and launches, on a simulated GPU and fake CUDA tensors."""
 
 import collections
 import concurrent.futures
@@ -15,13 +15,13 @@ import types
 
 import psutil
 import pytest
-import simulated_gpu
 import torch
 import torch.distributed as dist
 from torch._subclasses.fake_tensor import FakeTensorMode
 from torch.utils._python_dispatch import TorchDispatchMode
 
 import murmuration
+import simulated_gpu
 from murmuration._torch import device as _device
 from murmuration._torch import doctor as _doctor
 from murmuration._torch import group as _group
@@ -225,6 +225,32 @@ def test_the_simulated_gpu_catches_planted_faults(fault, findings):
     assert on_gpu(copy_with_fault, fault) == findings
 
 
+def sync_mixed_precisions(gpu):
+    """Returns what the host has of a snapshot, and the weights after a step and the sidecar's answer."""
+    tensors = [
+        torch.full((500,), 1.5, dtype=each).to("sim:0") for each in (torch.bfloat16, torch.float32, torch.float16)
+    ]
+    weights, partition = weights_of(tensors), {"low": 200, "high": 1300}
+    stage = weights.stages[0]
+    stage.reserve(1100, 0)
+    weights.snapshot(0, partition)
+    stage.wait()
+    halves = [stage.halves.host.view(getattr(torch, name))[low:high] for low, high, name in stage.half_runs()]
+    snapshot = stage.half_runs(), stage.dense.host[:1100].tolist(), [each.tolist() for each in halves]
+    stage.dense.host.fill_(-1)
+    for each in [*tensors, *halves]:
+        each.data.add_(2)
+    weights.apply(0, {"partition": partition, "pieces": []})
+    return snapshot, [value for each in tensors for value in each.tolist()], gpu.races
+
+
+def test_16_bit_weights_cross_the_bus_as_16_bits_and_keep_the_steps_since_their_snapshot():
+    (runs, floats, halves), weights, races = on_gpu(sync_mixed_precisions)
+    assert runs == [(0, 300, "bfloat16"), (800, 1100, "float16")]
+    assert (floats, halves) == ([0] * 300 + [1.5] * 500 + [0] * 300, [[1.5] * 300] * 2)
+    assert (weights, races) == ([3.5] * 200 + [5.5] * 300 + [2.5] * 500 + [5.5] * 300 + [3.5] * 200, [])
+
+
 def reuse_stage(gpu, second_device, has_fault):
     """A correction waits in the queue of one GPU, while the same stage takes a snapshot of another device."""
     if has_fault:
@@ -343,11 +369,6 @@ def doctor(device, folder, planted=""):
     # A failed test shows what the doctor has found.
     print(result.stdout)
     return result.returncode, {each["check"]: each["state"] for each in json.loads(result.stdout)["findings"]}
-
-
-def test_the_doctor_passes_on_the_cpu(tmp_path):
-    checks = ["software", "device", "copies", "training", "slowdown"]
-    assert doctor("cpu", tmp_path) == (0, dict.fromkeys(checks, "good"))
 
 
 def test_the_doctor_waits_for_slow_peers_but_not_for_stalled_ones(monkeypatch):

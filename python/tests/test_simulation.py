@@ -101,7 +101,7 @@ with murmuration.join(model, optimizer):
 
 def result_of(folder, flags, script, *arguments):
     command = [sys.executable, "-m", "murmuration", *flags, "--json", "--", sys.executable, "-c", script, *arguments]
-    paths = os.pathsep.join(str(ROOT / each) for each in ("python/src", "python/benchmarks"))
+    paths = os.pathsep.join(str(ROOT / each) for each in ("python/src", "python/tests"))
     environment = {**os.environ, "PYTHONPATH": paths}
     ran = subprocess.run(command, cwd=folder, env=environment, check=False, stdout=subprocess.PIPE, timeout=TIMEOUT)
     return json.loads(ran.stdout)

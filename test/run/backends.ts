@@ -27,6 +27,6 @@ export function backendInstallation(suites: readonly Suite[]): Lane {
   });
   return [
     ...(suites.includes('native') || suites.includes('registries') ? [setup('tensorflow', TENSORFLOW_ENV)] : []),
-    ...(suites.includes('webgpu') ? [setup('webgpu', WEBGPU_ENV)] : []),
+    ...(suites.includes('webgpu') || suites.includes('gpu') ? [setup('webgpu', WEBGPU_ENV)] : []),
   ];
 }

@@ -6,7 +6,7 @@ import { backendInstallation, NO_BACKEND_ENV, TENSORFLOW_ENV, WEBGPU_ENV } from 
 import { buildIfNeeded } from './build.ts';
 import { type Lane, npmScript, succeeds } from './commands.ts';
 import { Journal, namesIn } from './journal.ts';
-import { needsPython, PYTHON, PYTHON_LINTERS, pytest, pythonInstallation, RELEASE } from './python.ts';
+import { GPU_SUITE, needsPython, PYTHON, PYTHON_LINTERS, pytest, pythonInstallation, RELEASE } from './python.ts';
 import { filterOf, SUITES, type Suite } from './suites.ts';
 import { cpuTimesOf, summaryOf } from './summary.ts';
 
@@ -101,6 +101,7 @@ if (await run(buildIfNeeded(), pythonInstallation(suites))) {
       ...projects('real-time'),
       ...onlyIn('native', vitest(['native'], [], TENSORFLOW_ENV)),
       ...onlyIn('webgpu', vitest(['webgpu'], [], WEBGPU_ENV)),
+      ...(journal.names().has(GPU_SUITE.name) ? [] : onlyIn('gpu', [GPU_SUITE])),
       ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : []),
     ],
     [...onlyIn('node', [npmScript('lint'), npmScript('typecheck')]), ...pytest(suites, flags.allowSkips)],

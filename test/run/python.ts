@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { WEBGPU_ENV } from './backends.ts';
 import type { Command, Lane } from './commands.ts';
 import { filterOf, SUITES, type Suite } from './suites.ts';
 
@@ -18,7 +19,7 @@ export function needsPython(suite: Suite): boolean {
 /** Installs the locked packages into a virtual environment, unless MURMUR_PYTHON names another. */
 export function pythonInstallation(suites: readonly Suite[]): Lane {
   if (GIVEN || !suites.some(needsPython)) return [];
-  const requirements = suites.includes('frameworks') ? 'frameworks' : 'pytorch';
+  const requirements = suites.includes('frameworks') || suites.includes('gpu') ? 'frameworks' : 'pytorch';
   const name = 'installing the Python packages (install Python 3.14 or later, or pass --skip-python)';
   const create = { name, argv: [IS_WINDOWS ? 'python' : 'python3', '-m', 'venv', OWN_ENVIRONMENT] };
   const files = ['-r', `python/requirements/${requirements}.txt`, '-c', 'python/requirements/constraints.txt'];
@@ -37,8 +38,16 @@ export const PYTHON_LINTERS: Lane = [
 
 export const RELEASE: Command = { name: 'python/release.py', argv: [PYTHON, 'python/release.py', '--no-build'] };
 
+/** It has a configuration of its own, because it also runs on hosts without a clone. */
+export const GPU_SUITE: Command = {
+  name: 'pytest gpu/suite',
+  argv: [PYTHON, '-m', 'pytest', 'gpu/suite'],
+  cwd: 'python',
+  env: WEBGPU_ENV,
+};
+
 export function pytest(suites: readonly Suite[], allowsSkips: boolean): Lane {
-  const selected = suites.filter(needsPython);
+  const selected = suites.filter((suite) => needsPython(suite) && suite !== 'gpu');
   if (selected.length === 0) return [];
   // The tests spend much of their time waiting for peers. Those in one file may share a port.
   const argv = [PYTHON, '-m', 'pytest', 'tests', '--numprocesses=2', '--dist=loadfile'];

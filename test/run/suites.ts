@@ -9,6 +9,7 @@ export const NEEDS = {
   webgpu: 'a Vulkan driver; installs Dawn',
   python: 'Python 3.14 or later; installs PyTorch',
   frameworks: 'Python; also installs JAX, MLX, Keras, Transformers and others',
+  gpu: 'what `frameworks` and `webgpu` need; it uses CUDA if there is a GPU',
   registries: 'Python, a C++ compiler, git, and access to npm and PyPI',
   root: 'root on Linux, the packages of .ci/install-packages, Python and the data sets',
 } as const;

@@ -32,7 +32,7 @@ class Block(nn.Module):
         q, k, v = self.qkv(self.attention_norm(x)).unflatten(2, (3, -1, HEAD)).permute(2, 0, 3, 1, 4)
         mixed = F.scaled_dot_product_attention(rotate(q, cos, sin), rotate(k, cos, sin), v, is_causal=True)
         x = x + self.projection(mixed.transpose(1, 2).flatten(2))
-        return x + self.down(F.gelu(self.up(self.mlp_norm(x))))
+        return torch.add(x, self.down(F.gelu(self.up(self.mlp_norm(x)))))
 
 
 class GPT(nn.Module):

@@ -58,7 +58,7 @@ class Runner:
 
     def _run(self, command: list[str | Path], name: str) -> None:
         log = self.out / f"{name}.log"
-        place = {"cwd": self.folder, "env": {**os.environ, "OMP_NUM_THREADS": "1"}, "process_group": 0}
+        place: dict[str, Any] = {"cwd": self.folder, "env": {**os.environ, "OMP_NUM_THREADS": "1"}, "process_group": 0}
         with log.open("w") as output, subprocess.Popen(command, stdout=output, stderr=output, **place) as process:
             try:
                 with contextlib.suppress(subprocess.TimeoutExpired):

@@ -7,6 +7,7 @@ stalls, so its partner takes one sample per step, at the same pace and in both p
 import resource
 import time
 from pathlib import Path
+from typing import Any
 
 import gpt
 import psutil
@@ -58,7 +59,7 @@ def main() -> None:
     peaks = loop_peak_bytes()
 
     began = time.perf_counter()
-    options = {"sparsity": 0.5, "bits": 4} if CASE.is_compressed else {}
+    options: dict[str, Any] = {"sparsity": 0.5, "bits": 4} if CASE.is_compressed else {}
     swarm = murmuration.join(
         model, loop.optimizer, max_steps=CASE.steps, budget=budget_of(model.size, alone), **options
     )

@@ -33,7 +33,7 @@ def all_gather(name: str, value: float = 0) -> list[float]:
 
 
 def budget_of(parameters: int, step_seconds: float) -> float:
-    return CASE.bits * parameters / 8 / step_seconds
+    return float(CASE.bits) * parameters / 8 / step_seconds
 
 
 def report(**figures: object) -> None:

@@ -3,8 +3,9 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { loadWeights, simulateLoop } from '../../../api/swarm.ts';
+import { ReplicaCompressor } from '../../../src/compression/named/replica-compressor.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 
 const zerosIn = (values: Float32Array) => values.filter((value) => value === 0).length / values.length;
@@ -59,4 +60,32 @@ test.each([
   expect([zerosIn(loaded.w), zerosIn(loaded.bias)]).toEqual([1, 1]);
   await loadWeights({ tensors: loaded }, file);
   expect(Buffer.from(loaded.w.buffer).equals(Buffer.from(w.buffer))).toBe(true);
+});
+
+test('a streamed replica is refreshed at most once per pass, but as soon as a stage of the schedule begins', async () => {
+  const refresh = vi.spyOn(ReplicaCompressor.prototype, 'refresh');
+  onTestFinished(() => refresh.mockRestore());
+  await simulateLoop(
+    async (joinSwarm) => {
+      const w = initialWeights(2 ** 17);
+      const swarm = await joinSwarm({
+        tensors: { w },
+        maxSteps: 200,
+        sparsity: 0.5,
+        bits: 4,
+        include: 'w',
+        onWarning: () => {},
+      });
+      while (!swarm.done) {
+        for (let i = 0; i < w.length; i += 64) w[i]! += 1e-3;
+        await swarm.step();
+      }
+      await swarm.finish();
+    },
+    { peers: 2, stepMs: 100, uplinkMbits: 0.3 },
+  );
+  const own = refresh.mock.calls.filter((_, k) => refresh.mock.contexts[k] === refresh.mock.contexts[0]).flat();
+  // A pass has at least eight steps.
+  expect(own.length).toBeLessThanOrEqual(150 / 8 + 4);
+  for (const stage of [0.25, 0.6, 0.7]) expect(own.find((progress) => progress >= stage)).toBeLessThan(stage + 0.025);
 });

@@ -1,4 +1,4 @@
-"""A simulated GPU, for tests and benchmarks. Call `install`, and then use the devices `sim:0` and `sim:1` like CUDA's.
+"""A simulated GPU for tests. Call `install`, and then use the devices `sim:0` and `sim:1` like CUDA's.
 
 Its tensors live in host memory. Each stream is a queue with a thread of its own, and reading a value waits for it. The
 device counts launches, blocking copies and reads, refuses to mix devices, and reports accesses from two streams that no
@@ -14,7 +14,6 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 import torch
@@ -26,17 +25,11 @@ aten = torch.ops.aten
 # A gather or scatter moves a whole sector of memory for each entry.
 SECTOR_BYTES = 32
 INDEXING = (aten.index_add_.default, aten.index_select.default)
+# The bytes per second of an RTX 3090 on PCIe 3.
+MEMORY_RATE, BUS_RATE = 900e9, 12e9
+LAUNCH_SECONDS = 5e-6
 
 Clock = dict["Stream", int]
-
-
-@dataclass
-class Speeds:
-    """In bytes per second. The defaults are those of an RTX 3090 on PCIe 3."""
-
-    memory: float = 900e9
-    bus: float = 12e9
-    launch_seconds: float = 5e-6
 
 
 class Event:
@@ -47,13 +40,8 @@ class Event:
         self.is_executed = threading.Event()
 
     def record(self, stream: Stream) -> None:
-        def execute() -> None:
-            if gpu.speeds is None:
-                self.seconds = time.perf_counter()
-            self.is_executed.set()
-
-        self.seconds = math.inf if gpu.speeds is None else max(stream.seconds, time.perf_counter())
-        stream.enqueue(execute)
+        self.seconds = max(stream.seconds, time.perf_counter())
+        stream.enqueue(self.is_executed.set)
         self.clock = dict(stream.clock)
 
     def query(self) -> bool:
@@ -62,8 +50,6 @@ class Event:
 
     def synchronize(self) -> None:
         gpu.note_call()
-        if gpu.speeds is None:
-            self.is_executed.wait()
         _sleep_until(self.seconds)
         _merge(gpu.host_clock, self.clock)
 
@@ -72,7 +58,7 @@ class Event:
 
 
 class Stream:
-    """Its thread executes work as soon as it can. With `Gpu.speeds`, `seconds` is when a device would have finished."""
+    """Its thread executes work as soon as it can. `seconds` is when a device would have finished."""
 
     def __init__(self, device: torch.device) -> None:
         self.device = device
@@ -143,8 +129,6 @@ class Gpu(_DummyBackendModule):
     Stream = Stream
 
     def __init__(self) -> None:
-        self.speeds: Speeds | None = Speeds()
-        """If None, the device's work takes as long as it does on this processor."""
         self.counts: collections.Counter[str] = collections.Counter()
         """Has `launches`, `blocking_copies` and `reads`."""
         self.operators: set[str] = set()
@@ -188,7 +172,7 @@ class Gpu(_DummyBackendModule):
 
     def compute(self, seconds: float, device: torch.device) -> None:
         """Launches kernels that take this long, like those of a forward and a backward pass."""
-        self.current_stream(device).enqueue(lambda: self.speeds or time.sleep(seconds), seconds)
+        self.current_stream(device).enqueue(lambda: None, seconds)
 
     def cudart(self) -> Gpu:
         return self
@@ -212,7 +196,7 @@ class Gpu(_DummyBackendModule):
     ) -> Stream:
         """Queues a kernel or a copy on the current stream of the tensors that it writes, or else reads."""
         stream = self.current_stream([*writes, *reads][0].device)
-        stream.enqueue(execute, seconds + self.speeds.launch_seconds if self.speeds else 0)
+        stream.enqueue(execute, seconds + LAUNCH_SECONDS)
         self.counts["launches"] += 1
         self.contexts.add(stream.device.index)
         for tensor, is_write in [*((each, False) for each in reads), *((each, True) for each in writes)]:
@@ -266,9 +250,8 @@ class GpuTensor(Tensor):
 def _copy(into: Any, source: Any, non_blocking: bool = False) -> Tensor:
     reads, writes = ([each] if isinstance(each, GpuTensor) else [] for each in (source, into))
     target, values = (getattr(each, "memory", each) for each in (into, source))
-    speeds = gpu.speeds or Speeds()
     if reads and writes:
-        seconds = (target.nbytes + values.nbytes) / speeds.memory
+        seconds = (target.nbytes + values.nbytes) / MEMORY_RATE
         if source.device != into.device:
             gpu.current_stream(into.device).wait_stream(gpu.current_stream(source.device))
         gpu.launch("copy_", lambda: target.copy_(values), seconds, reads, writes)
@@ -285,10 +268,8 @@ def _copy(into: Any, source: Any, non_blocking: bool = False) -> Tensor:
         stream.synchronize(needs_results=False)
         return into
     # The host must not see values before a device would have produced them.
-    earliest = stream.seconds if reads and gpu.speeds else 0
-    gpu.launch(
-        "copy_", lambda: (_sleep_until(earliest), target.copy_(values)), target.nbytes / speeds.bus, reads, writes
-    )
+    earliest = stream.seconds if reads else 0
+    gpu.launch("copy_", lambda: (_sleep_until(earliest), target.copy_(values)), target.nbytes / BUS_RATE, reads, writes)
     if pinned is not None and pinned.add(stream, on_host, is_write=bool(reads)):
         gpu.races.append("copy_ does not wait for another stream that uses its host memory")
     if is_blocking:
@@ -313,7 +294,7 @@ def _kernel(function: Any, args: Any, kwargs: Any) -> Tensor:
 
     is_indexing = function in INDEXING
     moved = 2 * SECTOR_BYTES * args[2].numel() if is_indexing else sum(each.memory.nbytes for each in [*inputs, output])
-    gpu.launch(function.__name__, execute, moved / (gpu.speeds or Speeds()).memory, inputs, [output])
+    gpu.launch(function.__name__, execute, moved / MEMORY_RATE, inputs, [output])
     return output
 
 

@@ -1,0 +1,111 @@
+"""The offline installer, on a host like a GPU image: Python 3.12, an older PyTorch, no Node and no network."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from support import ROOT
+
+pytestmark = pytest.mark.root
+
+# .ci/install-packages puts it there.
+OLDEST_PYTHON = Path("/opt/murmuration-python/bin/python3.12")
+PACKAGES = ["torch==2.11.*", "numpy==1.26.*"]
+
+IMPORT_ALL = """
+import compileall, importlib, pkgutil, sys, murmuration
+
+assert sys.version_info[:2] == (3, 12)
+assert compileall.compile_dir(murmuration.__path__[0], quiet=1)
+for module in pkgutil.walk_packages(murmuration.__path__, "murmuration."):
+    try:
+        importlib.import_module(module.name)
+    except ModuleNotFoundError as error:
+        if error.name.partition(".")[0] not in ("jax", "keras", "lightning", "mlx", "transformers", "ultralytics"):
+            raise
+print(murmuration.__version__)
+"""
+
+
+@pytest.fixture(scope="module")
+def installer(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("release")
+    subprocess.run([sys.executable, ROOT / "python/offline/build.py", "--out", folder], check=True)
+    (file,) = folder.iterdir()
+    return file
+
+
+@pytest.fixture(scope="module")
+def on_host(tmp_path_factory, installer):
+    """Runs a shell script in a folder that has the installer, in a network namespace without a route."""
+    if not OLDEST_PYTHON.exists():
+        pytest.skip("needs the packages of .ci/install-packages")
+    folder = tmp_path_factory.mktemp("a host")
+    uv, python = (sys.executable, "-m", "uv", "--quiet"), folder / "venv/bin/python"
+    subprocess.run([*uv, "venv", "--python", OLDEST_PYTHON, folder / "venv"], check=True)
+    subprocess.run([*uv, "pip", "install", "--python", python, *PACKAGES], check=True)
+    for tool in "sh", "ip", "dirname", "readlink":
+        (python.parent / tool).symlink_to(shutil.which(tool))
+    shutil.copy(installer, folder / "murmuration.pyz")
+    environment = {"PATH": str(python.parent), "HOME": str(folder)}
+
+    def run(script, *arguments):
+        command = [shutil.which("unshare"), "--net", "sh", "-ec", f"ip link set lo up; {script}", "sh", *arguments]
+        result = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=900)
+        print(result.stdout, result.stderr)
+        return result
+
+    yield run
+    shutil.rmtree(folder)
+
+
+def activated(script):
+    return f"python murmuration.pyz --into murmur >&2; . murmur/activate; {script}"
+
+
+def test_the_file_has_at_most_48_mib(installer):
+    assert installer.stat().st_size <= 48 * 2**20
+
+
+def test_every_module_imports_on_the_oldest_python(on_host):
+    version = json.loads((ROOT / "package.json").read_text())["version"]
+    assert on_host(activated('python -c "$1"'), IMPORT_ALL).stdout == f"{version}\n"
+
+
+def test_two_pytorch_peers_train_to_one_model(on_host):
+    script = (
+        "! command -v node; murmur exec --peers 2 --json -- python murmur/package/python/gpu/suite/habits.py float32"
+    )
+    assert json.loads(on_host(activated(script)).stdout)["fingerprintsEqual"]
+
+
+def test_a_scenario_in_typescript_trains(on_host):
+    options = "--peers 2 --set target.value=0.5 --set control=null --json"
+    summary = json.loads(on_host(activated(f"murmur run murmur/package/scenarios/quickstart.ts {options}")).stdout)
+    assert summary["fingerprintsEqual"]
+
+
+def test_the_suite_runs_and_says_that_it_had_no_gpu(on_host):
+    driver = "VK_ICD_FILENAMES=/usr/lib/chromium/vk_swiftshader_icd.json"
+    result = on_host(f"{driver} python murmuration.pyz --into murmur --test -k contract")
+    assert result.returncode == 0
+    assert "ran on the CPU in the small form, not a GPU" in result.stdout
+    assert "a software driver and not a GPU" in result.stdout
+
+
+def test_the_benchmark_runs_and_says_that_it_had_no_gpu(on_host):
+    result = on_host("python murmuration.pyz --into murmur --benchmark --only 9M-compressed speed-up")
+    assert result.returncode == 0
+    assert all(each in result.stdout for each in ("not a GPU", "steps per pass", "speed-up"))
+
+
+def test_a_folder_with_other_files_stays_as_it_is(installer, tmp_path):
+    (tmp_path / "notes.txt").touch()
+    result = subprocess.run([sys.executable, installer, "--into", tmp_path], capture_output=True, text=True)
+    assert (result.returncode, os.listdir(tmp_path)) == (1, ["notes.txt"])
+    assert "choose another folder with --into" in result.stderr
