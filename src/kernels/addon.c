@@ -98,6 +98,7 @@ static double numberOf(napi_env env, napi_value value) {
   PROCEDURE(toBfloat16, A(0), A(1), I(2)) \
   PROCEDURE(fromFloat16, A(0), A(1), I(2)) \
   PROCEDURE(toFloat16, A(0), A(1), I(2)) \
+  FUNCTION(countZeros, A(0), I(1)) \
   FUNCTION(standardizeFloats, A(0), A(1), A(2), A(3), I(4), F(5)) \
   FUNCTION(standardizeDoubles, A(0), A(1), A(2), A(3), I(4), F(5)) \
   FUNCTION(mapFile, I(0), I(1), I(2)) \

@@ -38,3 +38,9 @@ void KERNEL(dropPrunedSteps)(
     into[i] = ((mask[i] == 0) & (before[i] == 0)) ? 0 : value;
   }
 }
+
+int KERNEL(countZeros)(const float* values, int count) {
+  int zeros = 0;
+  EACH(i) zeros += values[i] == 0;
+  return zeros;
+}

@@ -48,3 +48,11 @@ export function dropPrunedSteps(into: Float32Array, after: Float32Array, before:
     run('dropPrunedSteps', [sliceOf(into, low, high)], inputs, high - low);
   });
 }
+
+export function countZeros(values: Float32Array): number {
+  let zeros = 0;
+  forEachStrip(values.length, (low, high) => {
+    zeros += run('countZeros', [], [values.subarray(low, high)], high - low);
+  });
+  return zeros;
+}

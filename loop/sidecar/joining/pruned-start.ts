@@ -1,7 +1,10 @@
 import type { Region } from '../../../peer/accumulator/region.ts';
+import { createChunk } from '../../../peer/sync/loop-weights.ts';
 import type { CompressionPlan } from '../../../src/compression/named/plan.ts';
+import { countZeros } from '../../../src/kernels/masks.ts';
+import { chunksOf, type Range } from '../../../src/sum/delta.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
-import { PIECE_BYTES } from '../../../src/support/spool.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
 
 /** A pruner reaches its sparsity only roughly, because it estimates its thresholds. */
 const MIN_SHARE_OF_SPARSITY = 0.95;
@@ -10,11 +13,12 @@ const MIN_SHARE_OF_SPARSITY = 0.95;
 export function isPruned(start: Region, layout: TensorLayout, plan: CompressionPlan): boolean {
   if (plan.density === 1) return false;
   const planned = new Set(plan.tensors.map(({ name }) => name));
+  const chunk = createChunk(layout.size);
   let zeros = 0;
   let total = 0;
   for (const { name, offset, size } of layout.tensors) {
     if (!planned.has(name)) continue;
-    const count = zerosIn(start, offset, size);
+    const count = zerosIn(start, { low: offset, high: offset + size }, chunk);
     if (count === size) continue;
     zeros += count;
     total += size;
@@ -22,12 +26,13 @@ export function isPruned(start: Region, layout: TensorLayout, plan: CompressionP
   return zeros > MIN_SHARE_OF_SPARSITY * (1 - plan.density) * total;
 }
 
-function zerosIn({ content }: Region, offset: number, size: number): number {
-  const end = Float32Array.BYTES_PER_ELEMENT * (offset + size);
+/** Reads a tensor in pieces, through `chunk`. */
+function zerosIn({ content }: Region, tensor: Range, chunk: Float32Array): number {
   let zeros = 0;
-  for (let at = Float32Array.BYTES_PER_ELEMENT * offset; at < end; at += PIECE_BYTES) {
-    const bytes = new Uint8Array(content.subarray(at, Math.min(end, at + PIECE_BYTES)));
-    for (const value of new Float32Array(bytes.buffer)) zeros += +(value === 0);
+  for (const { low, high } of chunksOf(tensor, chunk.length)) {
+    const values = chunk.subarray(0, high - low);
+    content.readInto(asBytes(values), values.BYTES_PER_ELEMENT * low);
+    zeros += countZeros(values);
   }
   return zeros;
 }

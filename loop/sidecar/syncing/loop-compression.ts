@@ -12,6 +12,7 @@ import {
   REFRESHES,
   recoverySteps,
 } from '../../../src/compression/schedule.ts';
+import { countZeros } from '../../../src/kernels/masks.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import { asBytes } from '../../../src/support/bytes.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
@@ -112,7 +113,7 @@ export class LoopCompression {
     let zeros = 0;
     for (let offset = 0; offset < this.#parameters; offset += CHUNK_VALUES) {
       const values = weights.final(offset, Math.min(CHUNK_VALUES, this.#parameters - offset));
-      for (let i = 0; i < values.length; i++) zeros += +(values[i] === 0);
+      zeros += countZeros(values);
       hash.update(asBytes(values));
       await pause();
     }

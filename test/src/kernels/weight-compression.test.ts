@@ -4,7 +4,14 @@ import { nearest } from '../../../src/compression/quantizers/quantizer.ts';
 import { roundTo } from '../../../src/kernels/elementwise.ts';
 import { fromHalves, toHalves } from '../../../src/kernels/halves.ts';
 import { type Groups, measureGroups, roundToCodebook, roundToGrid } from '../../../src/kernels/levels.ts';
-import { applyMask, dropPrunedSteps, keepFrom, keepTwoOfFour, toScores } from '../../../src/kernels/masks.ts';
+import {
+  applyMask,
+  countZeros,
+  dropPrunedSteps,
+  keepFrom,
+  keepTwoOfFour,
+  toScores,
+} from '../../../src/kernels/masks.ts';
 import { withBuild } from '../../../src/kernels/workspace.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 
@@ -39,6 +46,7 @@ describe.each(['avx512', 'avx2', 'wasm'] as const)('in the %s build', (build) =>
         toScores(scores, values, mask, 1.25);
         keepFrom(scores, 1.25, kept);
         dropPrunedSteps(steps, values, before, mask);
+        expect(countZeros(values)).toBe(values.filter((value) => value === 0).length);
         expect(masked).toEqual(values.map((value, i) => (mask[i] ? value + 0 : 0)));
         expect(scores).toEqual(values.map((value, i) => Math.abs(value) * (mask[i] ? 1.25 : 1)));
         expect(kept).toEqual(mask.map((isKept, i) => +(isKept === 1 || scores[i]! >= 1.25)));
