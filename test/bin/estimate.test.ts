@@ -33,13 +33,13 @@ test('a fast uplink is worth many peers, and needs no forwarder', async () => {
 
 test('fast steps on a fast link are limited by the sidecar, which lowers the speed-up', async () => {
   const { stdout, stderr } = await estimate('1B', '300ms', '10gbit', '--cores', '2');
-  expect(stdout).toMatch(/one of \d\d partitions.*this model needs 8.*busy for \d+%.*speed-up +0\.3 to 0\.8/s);
+  expect(stdout).toMatch(/one of \d\d partitions.*this model needs 17.*busy for \d+%.*speed-up +0\.3 to 0\.8/s);
   expect(stderr).toContain('syncs cannot keep up');
 });
 
 test('a size alone gives bits, cores and memory, marked as an estimate', async () => {
   const { stdout } = await workplace.run('estimate', '--parameters', '8B');
-  expect(stdout).toMatch(/^This is an estimate for 4 peers.*0\.013 bits.*cores +9 .*host memory +99\.4 GB/s);
+  expect(stdout).toMatch(/^This is an estimate for 4 peers.*0\.013 bits.*cores +21 .*host memory +99\.7 GB/s);
 });
 
 test('a link that is far too slow gets a warning and no figure', async () => {
