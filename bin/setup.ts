@@ -6,6 +6,7 @@ import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { MurmurError } from '../src/support/errors.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import type { NativeBackend } from '../trainer/compute/tensorflow/native-builds.ts';
+import { locateWebGpu } from '../trainer/compute/webgpu/adapter.ts';
 import { unsupportedGpuError } from '../trainer/machine/gpu-support.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../trainer/machine/tensorflow-home.ts';
 import { exitStatus } from './exit-status.ts';
@@ -29,7 +30,9 @@ export const setupCommand = new Command('setup')
     const backend = what === 'webgpu' ? what : flags.gpu ? 'tensorflow-gpu' : 'tensorflow';
     const unsupported = backend === 'tensorflow-gpu' ? unsupportedGpuError() : null;
     if (unsupported !== null) throw unsupported;
-    if (flags.check) await check(backend);
+    // The offline installer puts WebGPU into the package.
+    const isBundled = backend === 'webgpu' && locateWebGpu(null) !== null;
+    if (flags.check || isBundled) await check(backend);
     else if (await install(backend)) await checkInNewProcess(backend);
     else process.exitCode = exitStatus.failed;
   });

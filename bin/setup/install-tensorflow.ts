@@ -55,7 +55,7 @@ export async function installTensorFlow(
     const downloads = join(root, 'downloads');
     for (const wheel of wheels) await downloadWheel(components, wheel, downloads);
     print(`installing ${packageName} ${PACKAGE_VERSION}`);
-    await installPackages(packages, draft, signal);
+    await installPackages('tensorflow', packages, draft, signal);
     const packageFolder = join(draft, 'node_modules', packageName);
     print('unpacking');
     const files: string[] = [];

@@ -15,7 +15,7 @@ export async function installWebGpu(
   const parts = Object.entries(webGpuPackages).map((pair) => pair.join('@'));
   await install(components, { root, folder: WEBGPU_FOLDER, parts }, async (draft) => {
     components.print(`installing ${parts.join(' and ')}`);
-    await installPackages(webGpuPackages, draft, components.signal);
+    await installPackages('webgpu', webGpuPackages, draft, components.signal);
     const binaries = join('node_modules', 'webgpu', 'dist');
     // The package contains binaries for all platforms, so delete the others.
     const own = components.platform.startsWith('darwin') ? 'darwin-universal' : components.platform;

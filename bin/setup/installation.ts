@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from '
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
+import type { BackendName } from '../../src/config/backends.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { runTool } from './tool.ts';
@@ -49,13 +50,14 @@ export async function install(
 
 /** Installs npm packages without running their scripts, one of which downloads from a host that may be unreachable. */
 export async function installPackages(
+  backend: BackendName,
   packages: Readonly<Record<string, string>>,
   folder: string,
   signal: AbortSignal,
 ): Promise<void> {
   await writeFile(join(folder, 'package.json'), JSON.stringify({ private: true, dependencies: packages }));
   const quietly = ['--ignore-scripts', '--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error'];
-  await runTool(npm, ['install', '--location=project', ...quietly], folder, signal);
+  await runTool({ ...npm, backend }, ['install', '--location=project', ...quietly], folder, signal);
 }
 
 async function makeFolder(root: string): Promise<void> {

@@ -1,6 +1,6 @@
 """Builds one file that takes Murmuration to a host without a network or Node.js: `npm run build:offline`.
 
-It needs Linux on x64, `strip`, and access to npm and PyPI. The file is a zip application, whose program is __main__.py.
+It needs Linux on x64, `strip`, and access to npm and PyPI. The file is a zip application, whose program is install.py.
 """
 
 import argparse
@@ -21,7 +21,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 VERSION = json.loads((ROOT / "package.json").read_text(encoding="utf-8"))["version"]
 NAME = f"murmuration-{VERSION}"
-# Most of the bytes are machine code, which the first filter makes 6% smaller.
+# Most of the bytes are machine code, whose jumps the first filter makes more compressible.
 XZ_FILTERS = [{"id": lzma.FILTER_X86}, {"id": lzma.FILTER_LZMA2, "preset": 6, "dict_size": 2**25}]
 # What the GPU suite and the benchmark need besides PyTorch.
 TOOLS = ["psutil", "pytest", "pytest-xdist"]
@@ -94,7 +94,9 @@ def add_webgpu(stage: Path, scratch: Path) -> None:
     libraries = dict(re.findall(r"(\S+) \(.*x86-64.*\) => (.*)", run("/sbin/ldconfig", "-p")))
     for name in VULKAN_LOADERS:
         if name in libraries:
-            shutil.copy(libraries[name], stage / "lib" / name)
+            # Each has a folder of its own, because a host may lack only some.
+            (stage / "lib" / name).mkdir()
+            shutil.copy(libraries[name], stage / "lib" / name / name)
         else:
             print(f"This machine has no {name}, so a host needs its own for WebGPU.")
 
@@ -112,6 +114,10 @@ def compress(stage: Path) -> bytes:
     return packed.getvalue()
 
 
+def sha256_of(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--out", type=Path, default=ROOT / "release", metavar="FOLDER", help="default: release")
@@ -127,11 +133,12 @@ def main() -> None:
         files = compress(stage)
     output.parent.mkdir(parents=True, exist_ok=True)
     with zipfile.ZipFile(output, "w") as application:
-        application.write(Path(__file__).with_name("__main__.py"), "__main__.py")
+        for name in "__main__.py", "install.py":
+            application.write(Path(__file__).with_name(name), name)
         application.writestr("name", NAME)
-        application.writestr("stamp", hashlib.sha256(files).hexdigest())
+        application.writestr("stamp", sha256_of(files))
         application.writestr("files.tar.xz", files)
-    print(f"{output} has {output.stat().st_size / 2**20:.1f} MiB.")
+    print(f"{output} has {output.stat().st_size / 2**20:.1f} MiB, and the SHA-256 {sha256_of(output.read_bytes())}.")
 
 
 if __name__ == "__main__":

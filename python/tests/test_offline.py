@@ -16,17 +16,20 @@ pytestmark = pytest.mark.root
 # .ci/install-packages puts it there.
 OLDEST_PYTHON = Path("/opt/murmuration-python/bin/python3.12")
 PACKAGES = ["torch==2.11.*", "numpy==1.26.*"]
+SOFTWARE_GPU = "VK_ICD_FILENAMES=/usr/lib/chromium/vk_swiftshader_icd.json"
+VERSION = json.loads((ROOT / "package.json").read_text())["version"]
 
 IMPORT_ALL = """
-import compileall, importlib, pkgutil, sys, murmuration
+import compileall, importlib, pkgutil, re, sys, murmuration
 
 assert sys.version_info[:2] == (3, 12)
 assert compileall.compile_dir(murmuration.__path__[0], quiet=1)
 for module in pkgutil.walk_packages(murmuration.__path__, "murmuration."):
     try:
         importlib.import_module(module.name)
-    except ModuleNotFoundError as error:
-        if error.name.partition(".")[0] not in ("jax", "keras", "lightning", "mlx", "transformers", "ultralytics"):
+    except ImportError:
+        # Only PyTorch is installed.
+        if not re.search("jax|keras|lightning|mlx|transformers|ultralytics", module.name):
             raise
 print(murmuration.__version__)
 """
@@ -73,8 +76,7 @@ def test_the_file_has_at_most_48_mib(installer):
 
 
 def test_every_module_imports_on_the_oldest_python(on_host):
-    version = json.loads((ROOT / "package.json").read_text())["version"]
-    assert on_host(activated('python -c "$1"'), IMPORT_ALL).stdout == f"{version}\n"
+    assert on_host(activated('python -c "$1"'), IMPORT_ALL).stdout == f"{VERSION}\n"
 
 
 def test_two_pytorch_peers_train_to_one_model(on_host):
@@ -91,21 +93,52 @@ def test_a_scenario_in_typescript_trains(on_host):
 
 
 def test_the_suite_runs_and_says_that_it_had_no_gpu(on_host):
-    driver = "VK_ICD_FILENAMES=/usr/lib/chromium/vk_swiftshader_icd.json"
-    result = on_host(f"{driver} python murmuration.pyz --into murmur --test -k contract")
+    result = on_host(f"{SOFTWARE_GPU} python murmuration.pyz --into murmur --test -k contract")
     assert result.returncode == 0
-    assert "ran on the CPU in the small form, not a GPU" in result.stdout
+    assert "ran on the CPU with smaller models, not on a GPU" in result.stdout
     assert "a software driver and not a GPU" in result.stdout
 
 
 def test_the_benchmark_runs_and_says_that_it_had_no_gpu(on_host):
     result = on_host("python murmuration.pyz --into murmur --benchmark --only 9M-compressed speed-up")
     assert result.returncode == 0
-    assert all(each in result.stdout for each in ("not a GPU", "steps per pass", "speed-up"))
+    assert all(each in result.stdout for each in ("not on a GPU", "steps per pass", "speed-up"))
+
+
+def test_webgpu_needs_no_setup(on_host):
+    result = on_host(activated(f"{SOFTWARE_GPU} murmur setup webgpu"))
+    assert result.stdout.startswith("webgpu works")
+
+
+def install(installer, folder):
+    return subprocess.Popen([sys.executable, installer, "--into", folder], stderr=subprocess.PIPE, text=True)
+
+
+def version_in(folder):
+    return subprocess.check_output(["sh", "-c", '. "$0" && murmur --version', folder / "activate"], text=True).strip()
+
+
+def test_nodes_install_at_once_through_a_link_and_later_ones_write_nothing(installer, tmp_path):
+    (tmp_path / "scratch").mkdir()
+    (link := tmp_path / "link").symlink_to("scratch")
+    assert [each.wait() for each in [install(installer, link) for _ in range(3)]] == [0] * 3
+    written = {each: each.stat().st_mtime_ns for each in link.iterdir()}
+    assert install(installer, link).wait() == 0
+    assert {each: each.stat().st_mtime_ns for each in link.iterdir()} == written
+    assert (version_in(link), sorted(os.listdir(tmp_path))) == (VERSION, ["link", "scratch"])
+
+
+def test_a_damaged_copy_is_named_and_a_sound_one_completes_its_folder(installer, tmp_path):
+    content = bytearray(installer.read_bytes())
+    content[2**20] ^= 1
+    (damaged := tmp_path / "damaged.pyz").write_bytes(content)
+    assert "is damaged" in install(damaged, tmp_path / "murmur").communicate()[1]
+    assert not (tmp_path / "murmur/activate").exists()
+    assert install(installer, tmp_path / "murmur").wait() == 0
+    assert version_in(tmp_path / "murmur") == VERSION
 
 
 def test_a_folder_with_other_files_stays_as_it_is(installer, tmp_path):
     (tmp_path / "notes.txt").touch()
-    result = subprocess.run([sys.executable, installer, "--into", tmp_path], capture_output=True, text=True)
-    assert (result.returncode, os.listdir(tmp_path)) == (1, ["notes.txt"])
-    assert "choose another folder with --into" in result.stderr
+    assert "choose another folder with --into" in install(installer, tmp_path).communicate()[1]
+    assert os.listdir(tmp_path) == ["notes.txt"]

@@ -6,7 +6,13 @@ import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machin
 import { computeContract } from './compute-contract.ts';
 
 setTensorFlowEnvironment();
-await chooseBackend(WEBGPU, tensorflowFolder());
+await chooseBackend(WEBGPU, tensorflowFolder()).catch((error: Error) => {
+  console.error(error.message);
+  console.error(
+    `In NVIDIA's containers, set NVIDIA_DRIVER_CAPABILITIES=all. To leave WebGPU out, pass -k "not webgpu".`,
+  );
+  process.exit(1);
+});
 for (const check of Object.values(computeContract)) await check(WEBGPU);
 const { gpu } = await openGpu(tensorflowFolder(), true);
 const { device, isFallbackAdapter } = (await gpu.requestAdapter())!.info;

@@ -16,7 +16,6 @@ PACE_MARGIN = 1.15
 
 
 def train_alone(loop: gpt.Loop) -> None:
-    loop.micro_batches = CASE.micro_batches
     for step in range(CASE.steps):
         loop.step(CASE.learning_rate * gpt.schedule(step, CASE.steps))
     report(loss=gpt.validation_loss(loop.model), time_in_steps=CASE.steps)

@@ -1,4 +1,4 @@
-"""The GPU benchmark. Without a GPU, it runs in a small form on the CPU, whose figures say nothing about a GPU."""
+"""The GPU benchmark. Without CUDA, it runs smaller models on the CPU, whose figures say nothing about a GPU."""
 
 import argparse
 import contextlib
@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -18,11 +19,11 @@ import torch
 from corpus import write_corpus
 
 IS_GPU = torch.cuda.is_available()
-DEVICE_NAME = torch.cuda.get_device_name() if IS_GPU else "the CPU in the small form, not a GPU"
+DEVICE_NAME = torch.cuda.get_device_name() if IS_GPU else "the CPU with smaller models, not on a GPU"
 # The size of each model, the seconds of its step, and its steps.
-OVERHEAD_CASES = [("126M", 0.1, 240), ("1B", 0.3, 160)] if IS_GPU else [("9M", 0.15, 40)]
+OVERHEAD_CASES = [("126M", 0.1, 160), ("1B", 0.3, 128)] if IS_GPU else [("9M", 0.15, 40)]
 SPEED_UP_SIZE, SPEED_UP_STEPS = ("34M", 500) if IS_GPU else ("1M", 40)
-# What the link carries per parameter and step. The runs of the small form are too short for a slow link.
+# What the link carries per parameter and step. The runs on a CPU are too short for a slow link.
 BITS = 0.05 if IS_GPU else 2
 LEARNING_RATE = 2e-3
 PEERS = 4
@@ -77,7 +78,8 @@ def print_overhead(runner: Runner, size: str, step_seconds: float, steps: int, r
         "step alone": f"{1000 * run['step_seconds']:.0f} ms",
         "computing": f"{run['computing']:.1%} of the time, and {run['late_computing']:.1%} in the last quarter",
         "steps per pass": f"{run['pass_steps']:.0f}, and {run['late_pass_steps']:.0f} in the last quarter",
-        "sidecar": f"{run['sidecar_cores']:.1f} of {run['cores']} cores, {run['main_thread_share']:.0%} main thread",
+        "sidecar's cores": f"{run['sidecar_cores']:.1f} busy, of {run['cores']}",
+        "its main thread": f"{run['main_thread_share']:.0%} of that work",
         "added memory": f"host {run['host_bytes'] / 1e9:.2f} GB, device {run['device_bytes'] / 1e9:.2f} GB",
         "join, finish": f"{run['join_seconds']:.1f} s, {run['finish_seconds']:.1f} s",
         "warnings": ", ".join(run["warnings"]) or "none",
@@ -87,11 +89,13 @@ def print_overhead(runner: Runner, size: str, step_seconds: float, steps: int, r
 
 def print_speed_up(runner: Runner) -> None:
     def train(name: str, peers: int, steps: int) -> Figures:
-        case = {"size": SPEED_UP_SIZE, "steps": steps, "learning_rate": LEARNING_RATE, "micro_batches": 1}
+        case = {"size": SPEED_UP_SIZE, "steps": steps, "learning_rate": LEARNING_RATE}
         return runner.measure("convergence.py", name, peers, **case)
 
     swarm = train("swarm", PEERS, SPEED_UP_STEPS)
-    alone = [train(f"alone-{factor}", 1, factor * SPEED_UP_STEPS) for factor in (PEERS, 2, 1)]
+    # These count only their steps, so they may share the GPU.
+    with ThreadPoolExecutor() as pool:
+        alone = list(pool.map(lambda factor: train(f"alone-{factor}", 1, factor * SPEED_UP_STEPS), (PEERS, 2, 1)))
     losses, steps = ([each[key] for each in alone] for key in ("loss", "time_in_steps"))
     # The steps in which one machine would reach the swarm's loss, if that lies between its own.
     needed = np.exp(np.interp(swarm["loss"], losses, np.log(steps)))
@@ -106,10 +110,11 @@ def print_speed_up(runner: Runner) -> None:
 
 
 def print_block(title: str, lines: dict[str, str]) -> None:
-    print(f"\n{title}", *(f"  {name:16}{value}" for name, value in lines.items()), sep="\n", flush=True)
+    print(f"\n{title}", *(f"  {name:18}{value}" for name, value in lines.items()), sep="\n", flush=True)
 
 
 def main() -> int:
+    print(f"PyTorch {torch.__version__} runs on {DEVICE_NAME}.", flush=True)
     overheads = {
         f"{case[0]}-{replica}": (*case, replica) for case in OVERHEAD_CASES for replica in ("dense", "compressed")
     }
@@ -120,7 +125,6 @@ def main() -> int:
     options = parser.parse_args()
     source = str(Path(__file__).absolute().parents[2] / "src")
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [source, os.environ.get("PYTHONPATH")]))
-    print(f"PyTorch {torch.__version__} runs on {DEVICE_NAME}.", flush=True)
     options.out.mkdir(parents=True, exist_ok=True)
     status = 0
     with tempfile.TemporaryDirectory() as folder:
@@ -132,7 +136,7 @@ def main() -> int:
             except MeasurementError as error:
                 print(f"\n{error}", flush=True)
                 status = 1
-    print(f"\nThe figures, logs and reports are in {options.out}.")
+    print(f"\nThe figures are in {options.out}, with the reports and the logs, which explain any warnings.")
     return status
 
 

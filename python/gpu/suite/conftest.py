@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import shlex
 import signal
 import subprocess
 from pathlib import Path
@@ -30,7 +31,8 @@ def pytest_xdist_auto_num_workers():
 
 
 def pytest_terminal_summary(terminalreporter):
-    device = torch.cuda.get_device_name() if torch.cuda.is_available() else "the CPU in the small form, not a GPU"
+    fallback = "the CPU with smaller models, not on a GPU, because CUDA is not available"
+    device = torch.cuda.get_device_name() if torch.cuda.is_available() else fallback
     terminalreporter.write_line(f"PyTorch {torch.__version__} ran on {device}.")
     for report in terminalreporter.stats.get("passed", []):
         if (figures := dict(report.user_properties)).get("adapter"):
@@ -43,6 +45,8 @@ def pytest_runtest_makereport(item, call):
     report = yield
     if call.when == "call" and (path := item.config.getoption("results")):
         outcome = {"test": item.name, "outcome": report.outcome, "seconds": round(report.duration, 1)}
+        if report.failed:
+            outcome["error"] = call.excinfo.exconly()
         with path.open("a") as results:
             print(json.dumps(outcome | dict(item.user_properties)), file=results)
     return report
@@ -60,7 +64,8 @@ def run(tmp_path):
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(process.pid, signal.SIGKILL)
         print(output)
-        assert process.returncode == 0
+        if process.returncode != 0:
+            pytest.fail(f"exit status {process.returncode} of {shlex.join(map(str, command))}", pytrace=False)
         return output
 
     return run

@@ -387,7 +387,6 @@ ON_ANY_DEVICE = [
     *(float32, bfloat16, scaler, deterministic, best_and_ema, roll_back),
 ]
 ONLY_ON_CUDA = [cuda_graph, side_stream, default_device, no_waits]
-ON_THIS_DEVICE = ON_ANY_DEVICE + (ONLY_ON_CUDA if DEVICE == "cuda" else [])
 PACKAGES = {
     trainer: ["transformers", "accelerate"],
     lora: ["peft"],

@@ -29,8 +29,10 @@ def train(run, tmp_path, record_property):
     return train
 
 
-@pytest.mark.parametrize("habit", habits.ON_THIS_DEVICE, ids=lambda habit: habit.__name__)
+@pytest.mark.parametrize("habit", habits.ON_ANY_DEVICE + habits.ONLY_ON_CUDA, ids=lambda habit: habit.__name__)
 def test_peers_learn_and_end_with_equal_weights(habit, train):
+    if habit in habits.ONLY_ON_CUDA and habits.DEVICE != "cuda":
+        pytest.skip("needs CUDA")
     for package in habits.PACKAGES.get(habit, []):
         if importlib.util.find_spec(package) is None:
             pytest.skip(f"{package} is not installed")

@@ -180,7 +180,8 @@ def findings(device: str) -> Iterator[dict[str, Any]]:
     try:
         torch.ones(1).to(device).item()
     except (RuntimeError, AssertionError) as error:
-        yield _finding("device", False, str(error).partition("\n")[0], "install a build of PyTorch for this device")
+        hint = "install this device's driver, and a build of PyTorch for it"
+        yield _finding("device", False, str(error).partition("\n")[0], hint)
         return
     yield _finding("device", True, torch.cuda.get_device_name(device) if device.startswith("cuda") else device)
     try:
