@@ -12,7 +12,7 @@ import zipfile
 from pathlib import Path
 
 ARCHIVE = zipfile.Path(Path(__file__).parent)
-# The name of the default folder has the release, and the stamp tells its builds apart.
+# The name of the default folder has the release, and the stamp identifies the build.
 NAME, STAMP = (ARCHIVE / "name").read_text(), (ARCHIVE / "stamp").read_text()
 
 # Nodes that share the folder may differ in their libraries, and our Vulkan loaders must not hide a node's own.

@@ -77,6 +77,7 @@ def train(gpu, options, devices, folder):
 
     if len(devices) > 1:
         gpu.cudaHostRegister = lambda *_: 1
+        os.environ["MURMUR_THREADS"] = "2"
     with murmuration.join(model, optimizer, **options) as swarm:
         gpu.counts.clear()
         take_steps(100)
@@ -96,7 +97,7 @@ def train(gpu, options, devices, folder):
 
 @pytest.fixture(scope="module")
 def peers(tmp_path_factory):
-    """One peer has its model on the second GPU. The other has it on both, and cannot pin its stages in place.
+    """One peer has its model on the second GPU. The other has it on both, has a pool, and cannot pin in place.
 
     Neither reads a value in its counted steps.
     """
