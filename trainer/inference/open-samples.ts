@@ -3,7 +3,7 @@ import type { Disk } from '../../src/system/disk.ts';
 import { arrays } from '../data/arrays/arrays.ts';
 import { type FileSource, findFiles, findTables } from '../data/discovery/find-files.ts';
 import { imageFormat, SUPPORTED_FORMATS } from '../data/images/image-formats.ts';
-import { requireAllShards } from '../data/records/shards.ts';
+import { requireWholeTable } from '../data/records/table-folders.ts';
 import { splitsOf } from '../data/tables/table-files.ts';
 import type { Usage } from '../formats/mur/usage.ts';
 import { arraySamples } from './array-samples.ts';
@@ -116,7 +116,7 @@ async function tableFilesIn(folder: string, disk: Disk): Promise<readonly string
   if (set === null) return null;
   const { test, validation, train } = splitsOf(set);
   const files = [test, validation].find((files) => files.length > 0) ?? train;
-  requireAllShards('PATH', files);
+  await requireWholeTable(disk, 'PATH', files);
   return files;
 }
 

@@ -6,7 +6,8 @@ import type { DataSource, FileConvention } from '../data-source.ts';
 import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';
 import { openExisting } from '../read-file.ts';
 import { openRecords, RECORDS_NAME } from '../records/open-records.ts';
-import { joinShards, requireAllShards } from '../records/shards.ts';
+import { joinShards } from '../records/shards.ts';
+import { requireWholeTable } from '../records/table-folders.ts';
 import { kindOfRecords } from '../records/text-field.ts';
 import { CARD_NAME, hasSplitName, type Splits, splitsOf, tableFiles, tableName } from '../tables/table-files.ts';
 import { type FileSet, type FileSets, fileSets, type NamedPart, type SetFile } from './file-sets.ts';
@@ -80,7 +81,7 @@ async function requireWholeSet(
   }
   const links = tree.links.filter((path) => form.partOf(basename(path)) !== null);
   await requireNoBrokenLinks(disk, given.field, links);
-  for (const shards of set.shards?.values() ?? []) requireAllShards(given.field, shards);
+  for (const shards of set.shards?.values() ?? []) await requireWholeTable(disk, given.field, shards);
   await refuseLeftOutFiles(disk, given, form, set, [...tree.files, ...(await linkedFiles(disk, tree))]);
 }
 

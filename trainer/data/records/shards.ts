@@ -19,6 +19,8 @@ const NUMBERED = [
   // "wiki_00", but not "sales_2024".
   /^(.*?)[-_.](?:0\d+|\d{5,})$/s,
 ];
+/** Dask writes a file for every partition, and counts them from 0. */
+const DASK_PART = /^part\.\d+\./;
 /** The number of missing shards that an error names. */
 const MAX_NAMED = 8;
 const SPLIT_FOLDER = new RegExp(`^(?:partial-|split=)?(${SPLITS})(?:\\.[a-z]+)?$`, 'i');
@@ -59,10 +61,12 @@ export function requireAllShards(field: string, shards: readonly string[]): void
     const [{ path, digits, total }] = series as [(typeof series)[number]];
     const numbers = new Set(series.map(({ digits }) => Number(digits)));
     const last = Math.max(...numbers);
-    const first = numbers.has(0) || (total !== undefined && last < Number(total)) ? 0 : 1;
+    const isFromDask = DASK_PART.test(basename(path));
+    const first = isFromDask || numbers.has(0) || (total !== undefined && last < Number(total)) ? 0 : 1;
     const count = total === undefined ? last + 1 - first : Number(total);
     // Without a total, only a few gaps suggest lost shards. Other numbers are IDs or dates.
-    if (count <= numbers.size || (total === undefined && (!numbers.has(first) || count >= 2 * numbers.size))) continue;
+    const mayBeIds = total === undefined && !isFromDask && (!numbers.has(first) || count >= 2 * numbers.size);
+    if (count <= numbers.size || mayBeIds) continue;
     const nameOf = (number: number) =>
       basename(path).replace(
         total === undefined ? /\d+(?=\D*$)/ : /\d+(?=[-_]of[-_]\d)/i,

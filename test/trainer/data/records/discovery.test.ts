@@ -101,10 +101,27 @@ describe('shards', () => {
     [['train-1-of-3', 'train-3-of-3'], 'lacks train-2-of-3.jsonl'],
     [['train-0-of-1', 'test-0-of-2'], 'lacks test-1-of-2.jsonl'],
     [['train/0000', 'train/0001', 'train/0003'], 'lacks 0002.jsonl'],
+    [['part.0', 'part.1', 'part.5'], 'only 3 of 6 shards, and lacks part.2.jsonl'],
+    [['part.1', 'part.2'], 'lacks part.0.jsonl'],
   ])('%j are refused, because one is missing', async (stems, problem) => {
     const files = Object.fromEntries(stems.map((stem) => [`${stem}.jsonl`, jsonLines(rows(0, 10))]));
     await expect(openFiles(files)).rejects.toThrow(problem);
     await expect(openFiles(files, { kind: 'table' })).rejects.toThrow(problem);
+  });
+
+  test("a gap in Spark's parts is refused only if a checksum shows that the part was written", async () => {
+    const part = (number: number) => `part-0000${number}-7f3c1b2a-c000.csv`;
+    const files = { [part(0)]: csv(0, 10), [part(2)]: csv(10, 20), [`.${part(0)}.crc`]: '', '._SUCCESS.crc': '' };
+    expect((await openFiles(files)).train.count).toBe(16);
+    await expect(openFiles({ ...files, [`.${part(1)}.crc`]: '' })).rejects.toThrow(`lacks ${part(1)}`);
+  });
+
+  test.each([
+    ['_delta_log/00000000000000000000.json', 'is a Delta Lake table'],
+    ['.hoodie/hoodie.properties', 'is a Hudi table'],
+  ])('a table with %s is refused, because its files may hold removed rows', async (log, problem) => {
+    const files = { 'part-00000-7f3c-c000.parquet': parquet('labeled'), [log]: '{"add": {}}' };
+    await expect(openFiles(files)).rejects.toThrow(problem);
   });
 
   test('a missing shard of a text is refused', async () => {
