@@ -27,9 +27,9 @@ assert compileall.compile_dir(murmuration.__path__[0], quiet=1)
 for module in pkgutil.walk_packages(murmuration.__path__, "murmuration."):
     try:
         importlib.import_module(module.name)
-    except ImportError:
+    except ImportError as error:
         # Only PyTorch is installed.
-        if not re.search("jax|keras|lightning|mlx|transformers|ultralytics", module.name):
+        if not re.search("jax|keras|lightning|mlx|transformers|ultralytics", str(error)):
             raise
 print(murmuration.__version__)
 """
