@@ -10,6 +10,7 @@ const layers = ['src', 'protocols', 'peer', 'runner', 'trainer', 'loop', 'api', 
 const peerLayers = [
   'events',
   'membership',
+  'data',
   'checkpoint',
   'accumulator',
   'progress',

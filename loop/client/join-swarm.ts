@@ -182,6 +182,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         probe: untrusted ? new ClientProbe(untrusted) : null,
         isSimulated: opening.isSimulated,
         maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
+        hasOwnCheckpoint: (options.step ?? 0) > 0,
         compresses: Boolean(options.sparsity || options.bits),
         keepsBest: options.keepBest !== undefined,
         stopFitting,

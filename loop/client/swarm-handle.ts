@@ -11,9 +11,10 @@ import type { LoopTensor } from './loop-tensors.ts';
 import type { ClientProbe } from './loss-probe.ts';
 import { saveWeights } from './model-file.ts';
 import type { OverwriteCheck } from './overwrite-check.ts';
+import { SplitData } from './passes.ts';
 import { appendResult } from './result-log.ts';
 import type { SidecarLink } from './sidecar-client.ts';
-import { type ShardOf, type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
+import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
 import { hasUncountedSteps } from './uncounted-steps.ts';
 import { sampleOf } from './weight-sample.ts';
@@ -32,6 +33,8 @@ interface SwarmParts {
   /** Returns NaN if the optimizer is out of reach. */
   readonly learningRate: () => number;
   readonly maxSteps: number;
+  /** Whether the loop has passed a `step`, and so chooses its first epoch itself. */
+  readonly hasOwnCheckpoint: boolean;
   readonly keepsBest: boolean;
   readonly compresses: boolean;
   /** Ends `model.fit` after the current batch. */
@@ -77,8 +80,7 @@ export class Swarm {
   #isDone: boolean;
   #isMain: boolean;
   #isSyncing = false;
-  /** This peer's place among those that divide the data. */
-  readonly #share: ShardOf;
+  readonly #data: SplitData;
   #sharesData = false;
   #hasReportedSharing = false;
   #finished: Promise<LoopSummary> | null = null;
@@ -88,12 +90,12 @@ export class Swarm {
 
   constructor(
     parts: SwarmParts,
-    { shard, peers, share, addresses, step, next, done, progress, state }: Responses['join'],
+    { shard, peers, deal, addresses, step, next, done, progress, state }: Responses['join'],
   ) {
     this.shard = shard;
     this.peers = peers;
     this.addresses = addresses;
-    this.#share = { shard: share.index, peers: share.count };
+    this.#data = new SplitData(deal, progress !== null || parts.hasOwnCheckpoint);
     this.#parts = parts;
     this.#steps = step;
     this.#next = next;
@@ -131,7 +133,7 @@ export class Swarm {
 
   /**
    * Returns this peer's share of data that all peers have. Each iteration over it is an epoch. An array is reshuffled
-   * for each, and a stream keeps its order.
+   * for each, and a stream keeps its order. It resumes where the peer was, and includes a part of any lost peer's share.
    *
    * @param seed The seed of the shuffle, which must be the same on all peers.
    */
@@ -140,9 +142,10 @@ export class Swarm {
   split<T>(data: AsyncIterable<T>): AsyncIterable<T>;
   split<T>(data: ArrayLike<T> | Iterable<T> | AsyncIterable<T>, seed = 0): Iterable<T> | AsyncIterable<T> {
     this.#sharesData = true;
-    if ('length' in data && (data.length === 0 || 0 in data)) return splitArray(data, this.#share, seed);
-    if (Symbol.iterator in data) return splitStream(data, this.#share);
-    if (Symbol.asyncIterator in data) return splitAsyncStream(data, this.#share);
+    if ('length' in data && (data.length === 0 || 0 in data))
+      return splitArray(data, this.#data.add(data.length), seed);
+    if (Symbol.iterator in data) return splitStream(data, this.#data.add(0));
+    if (Symbol.asyncIterator in data) return splitAsyncStream(data, this.#data.add(0));
     throw configError(
       'data',
       'is neither an array nor an iterable',
@@ -167,6 +170,7 @@ export class Swarm {
       });
     }
     this.#steps++;
+    this.#data.afterStep();
     const steps = ++this.#unsyncedSteps;
     this.#advance();
     const isDue = steps >= this.#next.steps;
@@ -245,6 +249,7 @@ export class Swarm {
       const offer = await client.request({
         op: 'end',
         steps: this.#unsyncedSteps,
+        data: this.#data.report(),
         tensors,
         changed: await model.changed(),
       });
@@ -331,9 +336,10 @@ export class Swarm {
       await client.request({ op: 'observe', observation: 'shared-data' });
     }
     const commit = async () => {
-      const synced = { steps: this.#unsyncedSteps, optimizer: optimizer(), gradient: [] };
-      const { next, done, progress, probes, isUncorrected } = await client.request({ op: 'sync', ...synced });
+      const synced = { steps: this.#unsyncedSteps, optimizer: optimizer(), gradient: [], data: this.#data.report() };
+      const { next, deal, done, progress, probes, isUncorrected } = await client.request({ op: 'sync', ...synced });
       this.#next = next;
+      this.#data.deal = deal;
       this.#isDone ||= done;
       this.#synced = progress;
       this.#unsyncedSteps = 0;

@@ -1,10 +1,12 @@
 import * as z from 'zod';
+import type { Deal } from '../../peer/data/lanes.ts';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
 import type { DataShare } from '../../peer/membership/shard-coverage.ts';
 import type { Collected } from '../../peer/sync/collect-entries.ts';
 import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import { MAX_SCORE_NAME_LENGTH, MAX_SCORES } from '../../protocols/evaluation/messages.ts';
+import { MAX_DATA_SETS } from '../../protocols/status/data-ledger.ts';
 import { dataFieldsSchema, MAX_DATA_FIELDS } from '../../protocols/status/messages.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../src/config/check.ts';
@@ -21,7 +23,7 @@ import type { SyncPlan } from '../sidecar/syncing/loop-sync.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 17;
+export const SIDECAR_PROTOCOL_VERSION = 18;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */
@@ -44,9 +46,22 @@ const stepSize = z.number().min(0).nullable().optional();
 /** A client has one stage, or two on an accelerator. */
 const stage = count.max(1);
 
+const lanes = z.array(z.tuple([count, count, count]).readonly()).readonly();
+/** See `DataReport`. */
+const data = z
+  .strictObject({
+    sets: z
+      .array(z.strictObject({ size: count, ordinal: count, itemsPerStep: z.number().min(0), lanes }))
+      .max(MAX_DATA_SETS)
+      .readonly(),
+    busy: z.array(count).readonly(),
+  })
+  .optional();
+
 /** See `SyncedSteps`. */
 const synced = {
   steps: count,
+  data,
   optimizer: z.enum(['linear', 'adaptive']),
   gradient: z.array(z.number()).max(MAX_GRADIENT_ENTRIES),
 };
@@ -186,6 +201,9 @@ export const requestSchema = z.discriminatedUnion('op', [
   z.strictObject({
     op: z.literal('end'),
     steps: count,
+    data,
+    /** Whether the loop has trained on a share that it indexes itself, of which there is no account. */
+    hasFixedShare: z.boolean().optional(),
     blockedMs: z.number().min(0).optional(),
     ...untrained,
     /** See `BestModel`. */
@@ -258,11 +276,14 @@ export interface Responses {
     /** Where the client keeps its part of a checkpoint. It restores that only if the peer has restored its own. */
     readonly state: { readonly folder: string; readonly isRestored: boolean } | null;
     readonly next: SyncPlan;
+    readonly deal: Deal;
     readonly done: boolean;
     readonly progress: SwarmProgress | null;
   };
   readonly sync: {
     readonly next: SyncPlan;
+    /** The lanes of split data to draw from. */
+    readonly deal: Deal;
     /** Whether some peer has stopped the run, or the swarm has taken its `maxSteps`. */
     readonly done: boolean;
     /** Null without `maxSteps`. */

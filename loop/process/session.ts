@@ -82,6 +82,7 @@ export class Session {
       this.#phase = 'uploading';
     }
     sidecar.check();
+    if ('data' in request && request.data !== undefined) sidecar.data.record(request.data);
     switch (request.op) {
       case 'upload':
         await this.#regions.upload(request);
@@ -162,6 +163,7 @@ export class Session {
       case 'end':
         this.#stages.close();
         sidecar.blocked(request.blockedMs ?? 0);
+        sidecar.hasFixedShare = request.hasFixedShare ?? false;
         return sidecar.end(request.steps, request, request.best) satisfies Promise<Responses['end']>;
       case 'finish':
         return this.#finish(request.timeout, request.sharesData);
@@ -199,9 +201,10 @@ export class Session {
     this.#log.close();
   }
 
-  get #outlook(): Pick<Responses['sync'], 'next' | 'done' | 'progress'> {
-    const { sync, status } = this.#opened.sidecar;
-    return { next: sync.plan, done: status.isDone, progress: status.schedule?.progress ?? null };
+  get #outlook(): Pick<Responses['sync'], 'next' | 'deal' | 'done' | 'progress'> {
+    const { sync, status, data } = this.#opened.sidecar;
+    const deal = data.deal(status.schedule !== null);
+    return { next: sync.plan, deal, done: status.isDone, progress: status.schedule?.progress ?? null };
   }
 
   #synced(discarded: boolean): Responses['sync'] {

@@ -1,3 +1,4 @@
+import type { DataAccount } from '../../peer/data/data-account.ts';
 import type { Engine } from '../../peer/engine/engine.ts';
 import { progressIntervalMs, progressOf } from '../../peer/engine/metrics.ts';
 import type { SwarmNode } from '../../peer/engine/swarm-node.ts';
@@ -29,6 +30,8 @@ const CHECKPOINT_POLL_MS = 1_000;
 /** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */
 const CHECK_MS = 30_000;
 const CHECK_MS_PER_PARAMETER = 2e-4;
+/** A fixed share counts as trained on if its peer has taken this fraction of another's steps before it was lost. */
+const MIN_FIXED_SHARE_STEPS = 0.9;
 
 export interface Activity {
   readonly step: number;
@@ -58,6 +61,9 @@ export class Sidecar {
   /** Null unless peers trust each other. */
   readonly variates: ControlVariates | null;
   readonly evaluation: LoopEvaluation;
+  readonly data: DataAccount;
+  /** Whether the loop trains on a share that it indexes itself, which no other peer can take over. */
+  hasFixedShare = false;
   /** See `LoopStart`. Set by `join`. */
   earlierSteps = 0;
   readonly #parts: SidecarParts;
@@ -88,6 +94,7 @@ export class Sidecar {
     this.probe = parts.probe;
     this.variates = parts.variates;
     this.evaluation = parts.evaluation;
+    this.data = parts.engine.data;
   }
 
   /** The number of optimizer steps so far. A late joiner counts from the step at which it found the swarm. */
@@ -112,7 +119,7 @@ export class Sidecar {
     };
   }
 
-  /** This peer's part of data that all peers have. The shards that are missing get none. */
+  /** This peer's part of shared data that the loop indexes itself. The shards that are missing get none. */
   get dataShare(): DataShare {
     return shareAmongPresent(this.#node.shard.number, this.#init.config.peers, this.#engine.coverage.missing());
   }
@@ -313,7 +320,7 @@ export class Sidecar {
       cancel?.();
     }
     this.status.mistakes.checkAtEnd();
-    const missingShards = this.#node.metrics.swarm.samples() === 0 ? [] : this.#engine.missingShards(sharesData);
+    const missingShards = this.#node.metrics.swarm.samples() === 0 ? [] : this.#missingShards(sharesData);
     const lacks = missingShards.length > 0 ? { missingShards } : {};
     return this.#parts.ending.report({ ...outcome, ...lacks, isMain: outcome.isMain && !outcome.cutOff }, this.#scores);
   }
@@ -344,6 +351,22 @@ export class Sidecar {
     this.#stop.abort();
     await this.probe?.cancel();
     await this.#engine.stop();
+  }
+
+  #missingShards(sharesData: boolean): number[] {
+    // Loops with a shared total of steps have done all of it, and one that was stopped has asked for no more.
+    const unfinished = this.status.isDone ? [] : this.data.unfinishedShards();
+    const abandoned = this.hasFixedShare ? this.#abandonedShards() : [];
+    return this.#engine.missingShards(sharesData, [...unfinished, ...abandoned]);
+  }
+
+  /** Returns the lost shards that got a fixed share, and have taken far fewer steps on it than this peer. */
+  #abandonedShards(): number[] {
+    const { members, metrics } = this.#node;
+    const stepsOf = (shard: number) =>
+      Math.max(0, ...[...members.all()].flatMap(({ status, samples }) => (status?.shard === shard ? samples : [])));
+    const isShort = (steps: number) => steps > 0 && steps < MIN_FIXED_SHARE_STEPS * metrics.swarm.own;
+    return this.data.lostShards.filter((shard) => isShort(stepsOf(shard)));
   }
 
   #supervise(task: Promise<unknown>): void {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { packTuple } from '../../protocols/flat-tuple.ts';
 import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
+import { encodeLedger, LANES_PER_SHARE, ledgerField } from '../../protocols/status/data-ledger.ts';
 import { decodeDescription, encodeDescription } from '../../protocols/tensors/messages.ts';
 import { countField, hexField } from '../../protocols/tuples.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
@@ -29,7 +30,7 @@ import {
 import { openLoopCheckpoint, openTupleCheckpoint } from './released-formats.ts';
 
 /** The first eight bytes of a checkpoint, which identify the format and its version. */
-const MAGIC = 'MURMURC5';
+const MAGIC = 'MURMURC6';
 
 const MAX_DIGEST_LENGTH = 256;
 
@@ -41,6 +42,7 @@ interface Format {
 
 const formats = new Map<string, Format>([
   [MAGIC, { hasLeadingHash: false, open: openCurrent }],
+  ['MURMURC5', { hasLeadingHash: false, open: openCurrent }],
   ['MURMURC4', { hasLeadingHash: false, open: openCurrent }],
   ['MURMURC3', { hasLeadingHash: true, open: (file, parameters) => openTupleCheckpoint(file, parameters, 3) }],
   ['MURMURC1', { hasLeadingHash: true, open: (file, parameters) => openTupleCheckpoint(file, parameters, 2) }],
@@ -69,6 +71,8 @@ const headSchema = z.tuple([
     .array(z.tuple([countField, countField]))
     .max(MAX_PEERS)
     .optional(),
+  // Since version 6.
+  ledgerField(MAX_PEERS * LANES_PER_SHARE).optional(),
 ]);
 
 /** The part of a checkpoint that the accumulator provides. */
@@ -147,7 +151,8 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
     head.dataDigest ?? null,
     run.kind === 'manifest' ? (run.elapsedMs ?? null) : null,
     [methods.strategy.length, methods.learner.length],
-    ...(head.absences ? [head.absences.skew, head.absences.missedSteps] : []),
+    ...(head.absences || head.data ? [head.absences?.skew ?? null, head.absences?.missedSteps ?? []] : []),
+    ...(head.data ? [encodeLedger(head.data)] : []),
   ]);
   const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32BE(packed.length);
@@ -168,7 +173,7 @@ function openCurrent(file: ReadableBytes): Checkpoint {
   const { fields, body } = splitHead(file, headSchema);
   const [digest, described, shard, rounds, samples, samplesOfOthers, [round, drawn, atMs], ...rest] = fields;
   const [abandoned, returned, parameters, optimizerSize, dataDigest, elapsedMs, methodSizes = [0, 0], ...more] = rest;
-  const [skew = null, missedSteps] = more;
+  const [skew = null, missedSteps, data] = more;
   const run: SavedRun =
     digest === null
       ? { kind: 'loop', description: decodeDescription(described) }
@@ -181,6 +186,7 @@ function openCurrent(file: ReadableBytes): Checkpoint {
     samplesOfOthers,
     ...(dataDigest && { dataDigest }),
     ...(missedSteps && { absences: { skew, missedSteps } }),
+    ...(data && { data }),
   };
   const [learnerAt, restAt] = [methodSizes[0], methodSizes[0] + methodSizes[1]];
   if (restAt > body.length) throw invalidCheckpoint('state', 'is truncated');

@@ -1,5 +1,6 @@
 import type { BlockSnapshotReader, SnapshotContext } from '../../protocols/snapshot/block-snapshot.ts';
 import { maxSnapshotBytes } from '../../protocols/snapshot/constants.ts';
+import type { DataLedger } from '../../protocols/status/data-ledger.ts';
 import { type Description, MAX_DESCRIPTION_BYTES } from '../../protocols/tensors/messages.ts';
 import { areFinite } from '../../src/sum/fixed-point.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
@@ -44,6 +45,8 @@ export interface CheckpointHead {
   readonly samplesOfOthers: readonly (readonly [PeerName, number])[];
   /** Omitted before version 5. */
   readonly absences?: SavedAbsences | undefined;
+  /** Omitted before version 6, and unless the peer trains on shared data. */
+  readonly data?: DataLedger | undefined;
 }
 
 /** Where a learner stands. An own loop keeps track of that itself. */

@@ -13,6 +13,7 @@ import {
   lastCheckpointError,
   stateError,
 } from '../checkpoint/checkpoint-store.ts';
+import type { DataAccount } from '../data/data-account.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
 import type { SiteAbsences } from '../membership/site-absences.ts';
@@ -32,6 +33,7 @@ export interface CheckpointerComponents {
   readonly swarm: SwarmClock;
   readonly counters: Counters;
   readonly absences: Pick<SiteAbsences, 'save' | 'restore'>;
+  readonly data: Pick<DataAccount, 'save' | 'restore'>;
   readonly reporter: EventReporter;
   /** Awaited between the slices of a long operation. */
   readonly pause?: (() => Promise<void>) | undefined;
@@ -99,7 +101,8 @@ export class Checkpointer {
     if (found === null) return info;
     requireSameData(found.head.dataDigest, this.#dataDigest, store.place);
     checkRestartLimit(info.vector, this.#init.peer, store.place);
-    const { rounds, samples, samplesOfOthers, absences } = found.head;
+    const { rounds, samples, samplesOfOthers, absences, data } = found.head;
+    if (data !== undefined) this.#components.data.restore(data);
     if (absences !== undefined) this.#components.absences.restore(absences);
     counters.rounds = rounds;
     swarm.recordOwn(samples);
@@ -159,13 +162,13 @@ export class Checkpointer {
 
   /** Creates a checkpoint and starts writing it. */
   async #make(store: CheckpointStore): Promise<void> {
-    const { clock, accumulator, swarm, counters, absences } = this.#components;
+    const { clock, accumulator, swarm, counters, absences, data } = this.#components;
     const { run, shard, everyMs } = this.#init;
     const startMs = clock.nowMs();
     this.#nextMs = startMs + everyMs;
     const progress = { rounds: counters.rounds, samples: swarm.own, samplesOfOthers: [...swarm.ofOthers()] };
     const head = { ...progress, run: run.describe(), shard: shard.number, dataDigest: this.#dataDigest };
-    const encoding = accumulator.checkpoint({ ...head, absences: absences.save() });
+    const encoding = accumulator.checkpoint({ ...head, absences: absences.save(), data: data.save() });
     const written = encoding.then(
       (checkpoint) => this.#write(store, checkpoint, progress.rounds, startMs),
       () => {},

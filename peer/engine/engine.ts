@@ -3,6 +3,7 @@ import { peerOf } from '../../src/sum/origin.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { SumCheck } from '../accumulator/accumulator-snapshots.ts';
 import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
+import { DataAccount } from '../data/data-account.ts';
 import type { OwnLoopRun } from '../events/events.ts';
 import { Forwarder } from '../forwarding/forwarder.ts';
 import { ForwarderChoice } from '../forwarding/forwarder-choice.ts';
@@ -49,6 +50,7 @@ export class Engine {
   readonly uplink: Uplink;
   readonly checkpoints: Checkpointer;
   readonly coverage: ShardCoverage;
+  readonly data: DataAccount;
   readonly #components: EngineComponents;
   readonly #init: EngineInit;
   readonly #completion: Completion;
@@ -76,6 +78,7 @@ export class Engine {
         capacity: this.planner.announcedCapacity,
         forwarder: this.planner.forwarder?.name,
         absentShards: this.#isFinishing ? this.#absentShards() : undefined,
+        data: this.data.status,
       }),
     });
     const { metrics, reporter, exchange } = node;
@@ -96,12 +99,14 @@ export class Engine {
       { ...planning, parameters, batchSize: config.batchSize, logBytes, isGossip: exchange.fingerTable !== null },
     );
     const absences = new SiteAbsences({ members: node.members, shard, steps: () => this.steps }, config);
+    const data = new DataAccount(node, { shares: config.peers, isTrusted: config.maxUpdateNorm === null });
     const checkpoints = new Checkpointer(
-      { ...metrics, clock, accumulator, store, reporter, pause, absences },
+      { ...metrics, clock, accumulator, store, reporter, pause, absences, data },
       { run, peer: identity.peer, shard, parameters, everyMs: 1000 * checkpointSeconds },
     );
     const allowance = new SendAllowance(clock, { budget: planning.budget, logBytes });
     this.node = node;
+    this.data = data;
     this.planner = planner;
     this.uplink = new Uplink({ node, clock, planner, allowance }, parameters);
     this.rounds = new RoundDriver(
@@ -193,9 +198,11 @@ export class Engine {
    * Returns the shards whose data the final model lacks, in ascending order. Call after `finish`.
    *
    * @param sharesData Whether every peer seems to have all the data. A measured skew proves that wrong.
+   * @param unfinished The shards whose shares of that data nobody has finished.
    */
-  missingShards(sharesData = false): number[] {
-    if (sharesData) return this.#absences.isSkewed ? this.#withoutExpelled(this.#absences.forgotten()) : [];
+  missingShards(sharesData = false, unfinished: readonly number[] = []): number[] {
+    const forgotten = this.#absences.isSkewed ? this.#absences.forgotten() : [];
+    if (sharesData) return this.#withoutExpelled([...new Set([...unfinished, ...forgotten])].sort((a, b) => a - b));
     // A peer has no record of its own absence, so it adds what trusted peers have announced.
     const others = this.#init.config.maxUpdateNorm === null ? [...this.node.members.all()] : [];
     const announced = others.flatMap(({ status }) => status?.absentShards ?? []);

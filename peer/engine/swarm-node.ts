@@ -60,7 +60,7 @@ export interface SwarmNodeInit
   readonly statePlace?: string | undefined;
   /** Returns the parts of the status message that depend on training. */
   readonly progress: () => ClientStatus &
-    Pick<Status, 'capacity' | 'forwarder' | 'absentShards'> & { readonly isStopped: boolean };
+    Pick<Status, 'capacity' | 'forwarder' | 'absentShards' | 'data'> & { readonly isStopped: boolean };
   readonly explainMismatch?: ExplainMismatch;
   /** Called after each status message from another peer. */
   readonly onStatus?: (from: PeerName) => void;

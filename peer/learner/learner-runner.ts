@@ -10,6 +10,7 @@ import type { LearnerInfo } from '../accumulator/accumulator-client.ts';
 import type { BatchLosses, LossProbe } from '../accumulator/guards/loss-probe.ts';
 import type { StepScaling } from '../accumulator/step-scaling.ts';
 import { readFloats } from '../checkpoint/checkpoint.ts';
+import type { DataReport, Deal } from '../data/lanes.ts';
 import type { SiteShare } from '../membership/site-weights.ts';
 import { normalizedScaleOf } from '../sync/learning-rate-scale.ts';
 import type { ReplicaSize } from '../sync/replica-schedule.ts';
@@ -25,6 +26,11 @@ import type { RowSample, WeightChanges, WeightStore } from './weight-store.ts';
 const MOMENTUM_ROWS = 64;
 
 const UNDESCRIBED_LEARNER: LearnerInfo = { backend: 'custom', shardSamples: 0, testSamples: 0, dataDigest: null };
+
+/** The built-in trainer draws its samples from the lanes that the peer is dealt, instead of defining `coverShards`. */
+export interface DealtLearner extends Learner {
+  readonly sharedData?: { follow(deal: Deal): void; report(): DataReport } | undefined;
+}
 
 /** What a peer needs to know about its learner. */
 export interface LearnerTraits {
@@ -45,6 +51,7 @@ export interface StepsRequest
   readonly scale: number | SiteShare;
   /** See `Learner.coverShards`. */
   readonly missingShards?: readonly number[];
+  readonly deal?: Deal;
   /** A copy of the shared sum, if the learner needs a fresh one. */
   readonly shared: SharedCopy | null;
   /** The correction of the gradients, if it has changed. */
@@ -63,6 +70,7 @@ export interface StepsResult {
   readonly stepSize: number;
   readonly tookMs: number;
   readonly upload: Upload | null;
+  readonly data?: DataReport | undefined;
 }
 
 /** A range of the learner's weights, with what the rule needs to know about it. */
@@ -112,7 +120,7 @@ export class LearnerRunner {
   readonly #layout: TensorLayout<SyncedTensor>;
   readonly #batchSize: number;
   readonly #variates: GradientCorrector;
-  readonly #learner: Learner;
+  readonly #learner: DealtLearner;
   readonly #store: WeightStore;
   readonly #batches = new Map<keyof LossProbe, BatchLosses>();
   /** The latest copy of the shared sum that the peer has sent. */
@@ -152,7 +160,7 @@ export class LearnerRunner {
       this.#learner.skipSamples?.(saved.drawn);
     }
     const hasOnPublished = this.#learner.onPublished !== undefined;
-    const coversShards = this.#learner.coverShards !== undefined;
+    const coversShards = (this.#learner.sharedData ?? this.#learner.coverShards) !== undefined;
     return {
       info,
       hasLossProbe: lossProbe !== undefined,
@@ -165,7 +173,8 @@ export class LearnerRunner {
   }
 
   async train(request: StepsRequest): Promise<StepsResult> {
-    const { replaced, added, scale, shared, correction, synced, into, masked, missingShards = [], ...round } = request;
+    const { replaced, added, scale, shared, correction, synced, into, masked, ...rest } = request;
+    const { missingShards = [], deal, ...round } = rest;
     const learner = this.#learner;
     const startMs = this.#clock.nowMs();
     await this.#store.change({ replaced, added });
@@ -176,11 +185,13 @@ export class LearnerRunner {
     }
     if (!isDeepStrictEqual(missingShards, this.#missingShards)) learner.coverShards?.(missingShards);
     this.#missingShards = missingShards;
+    if (deal !== undefined) learner.sharedData?.follow(deal);
     if (masked !== undefined) learner.maskMomentum?.(masked);
     const loss = await learner.train({ ...round, ...learningRateScalesOf(learner.stepScaling ?? 'linear', scale) });
     this.#drawn += round.steps * this.#batchSize;
     const { stepSize, upload } = await this.#read(synced, into);
-    return { loss, stepSize: stepSize / Math.sqrt(round.steps), upload, tookMs: this.#clock.nowMs() - startMs };
+    const tookMs = this.#clock.nowMs() - startMs;
+    return { loss, stepSize: stepSize / Math.sqrt(round.steps), upload, tookMs, data: learner.sharedData?.report() };
   }
 
   /** Applies the changes, and returns all weights. */

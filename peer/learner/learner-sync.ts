@@ -120,7 +120,7 @@ export class LearnerSync {
         steps,
         swarmSamples,
         compressionProgress,
-        missingShards: engine.coverage.missing(),
+        ...(learner.traits.coversShards && { missingShards: engine.data.lostShards, deal: engine.data.deal(true) }),
         scale: engine.node.sites.share(members),
         shared,
         synced,
@@ -128,6 +128,7 @@ export class LearnerSync {
       };
       const calledMs = clock.nowMs();
       const { loss, tookMs, upload, ...result } = await learner.call('train', request);
+      if (result.data !== undefined) engine.data.record(result.data);
       this.#correction = null;
       report.loss += (loss * steps) / localSteps;
       report.computeMs += tookMs;

@@ -54,7 +54,7 @@ export interface Learner {
   skipSamples?(count: number): void;
   /**
    * Define this if every peer has all the data. The learner should then also train on its part of the `missing` shards,
-   * which have no peer. It is called whenever they change. Without it, the report lists them as `missingShards`.
+   * whose peers have not started or are gone. It is called whenever they change. Without it, the report lists them as `missingShards`.
    */
   readonly coverShards?: ((missing: readonly number[]) => void) | undefined;
   /** Clears the optimizer state. Called after the peer discards unpublished steps, for example if they diverged. */

@@ -193,10 +193,10 @@ export class PinnedRounds implements Rounds {
     const learner = this.#learner;
     const rule = this.#rule;
     const { config, compression } = this.#init;
-    const { rounds, node } = this.engine;
+    const { rounds, node, data: account } = this.engine;
     const { isShared, addsUp = isShared, isIsolated } = this.#strategy;
     const { localSteps, partitions } = rounds.plan;
-    const { labelSkew, hasLossProbe } = learner.traits;
+    const { labelSkew, hasLossProbe, coversShards } = learner.traits;
     // In lockstep, every update arrives before the next round, however long that takes.
     const delayRounds = this.isLockstep ? 1 : node.metrics.delays.delayRounds();
     // A single step from the shared weights has nothing of the other peers to anticipate.
@@ -210,7 +210,7 @@ export class PinnedRounds implements Rounds {
     for (let taken = 0; taken < localSteps; taken += steps) {
       const shared = await learner.sharedIfDue(compressionProgress);
       const values = rule.handOut();
-      const { loss, stepSize, tookMs, upload } = await learner.call('train', {
+      const { loss, stepSize, tookMs, upload, data } = await learner.call('train', {
         shared,
         replaced: { offset: 0, values },
         into: values,
@@ -219,11 +219,12 @@ export class PinnedRounds implements Rounds {
         steps,
         swarmSamples,
         compressionProgress,
-        missingShards: this.engine.coverage.missing(),
+        ...(coversShards && { missingShards: account.lostShards, deal: account.deal(!isIsolated) }),
         scale: contribution * rule.stepScale,
         correction: null,
         synced: { low: 0, high: config.layout.size },
       });
+      if (data !== undefined) account.record(data);
       this.#masked = undefined;
       round.loss += (loss * steps) / localSteps;
       round.computeMs += tookMs;

@@ -11,6 +11,7 @@ import {
   STATUS_MAX_BYTES,
   STATUS_MAX_ORIGINS,
 } from './constants.ts';
+import { type DataLedger, encodeLedger, ledgerField, STATUS_MAX_LANES } from './data-ledger.ts';
 
 /** The lifecycle states of a peer, in order. */
 export const peerStates = ['joining', 'ready', 'training', 'finishing', 'left'] as const;
@@ -144,6 +145,8 @@ export interface Status {
   readonly isOvertime?: boolean | undefined;
   /** The shards whose data the model lacks, by the peer's own count. Omitted if empty, and before the peer finishes. */
   readonly absentShards?: readonly number[] | undefined;
+  /** Omitted unless the peer has trained on shared data. */
+  readonly data?: DataLedger | undefined;
   readonly loop?: LoopStatus | undefined;
 }
 
@@ -245,6 +248,7 @@ const schema = z.tuple([
   countField.nullable().optional(),
   z.literal(1).nullable().optional(),
   z.array(shardField).max(STATUS_MAX_ABSENT_SHARDS).optional(),
+  ledgerField(STATUS_MAX_LANES).optional(),
 ]);
 
 /** Encodes a status message. The author's name is stripped from the origin and addresses, as gossip supplies it. */
@@ -263,6 +267,7 @@ export function encodeStatus(status: Status): Uint8Array {
     status.siteSamples ?? null,
     status.isOvertime ? 1 : null,
     status.absentShards?.slice(0, STATUS_MAX_ABSENT_SHARDS) ?? [],
+    status.data ? encodeLedger(status.data) : null,
   ];
   const present = 1 + optional.findLastIndex((field) => (Array.isArray(field) ? field.length > 0 : field !== null));
   const name = peerOf(origin);
@@ -319,7 +324,8 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
   const fields = decodeTuple('status', bytes, schema, STATUS_MAX_BYTES);
   const [, incarnation, state, shard, sentAtMs, samples, published, confirmedAtSamples, ...rest] = fields;
   const [addressPrefixes, appliedPair, vector, dataDigest = null, accused = [], ...more] = rest;
-  const [loop, capacity, forwarder, conflict, replica, compressionStart, siteSamples, overtime, absentShards] = more;
+  const [loop, capacity, forwarder, conflict, replica, compressionStart, siteSamples, overtime, ...last] = more;
+  const [absentShards, data] = last;
   const origin = `${author}/${incarnation}`;
   const addresses = addressPrefixes.map((prefix) => prefix + author);
   const applied = appliedPair && { updates: appliedPair[0], digest: appliedPair[1] };
@@ -335,6 +341,7 @@ export function decodeStatus(bytes: Uint8Array, author: PeerName): Status {
     ...(siteSamples && { siteSamples }),
     ...(overtime && { isOvertime: true }),
     ...(absentShards?.length && { absentShards }),
+    ...(data && { data }),
   };
   return { origin, state: peerStates[state]!, shard, sentAtMs, ...progress, ...optional };
 }

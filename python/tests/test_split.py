@@ -209,15 +209,9 @@ def test_a_cycling_epoch_keeps_its_length_and_an_unshuffled_one_covers_all_data(
         assert sorted(CyclingShardSampler(range(length), shard, peers)) == list(range(length))
 
 
-def test_skipping_continues_across_epochs():
-    sampler = CyclingShardSampler(shuffled(10), 1, 3)
-    stream = [index for _ in range(3) for index in sampler]
-    assert list(CyclingShardSampler(shuffled(10), 1, 3, skip=14)) == stream[14:24]
-
-
 def test_a_cycling_loader_keeps_the_batches_of_a_custom_sampler():
     loader = DATA["custom sampler"]()
-    cycle_loader(loader, 1, 2, seed=0, skipped_batches=3)
+    cycle_loader(loader, 1, 2, seed=0)
     batches = list(loader)
     assert len(batches) == 13
     assert all(torch.equal(batch[::2] + 1, batch[1::2]) for batch in batches)

@@ -5,8 +5,10 @@ import { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { applicableTo, checkers } from './checkers.ts';
 import { drawSwarm } from './draw-swarm.ts';
 import { drawJob } from './exit-codes/draw-job.ts';
+import type { JobResult } from './exit-codes/job-trial.ts';
 import type { Tally } from './exit-codes/success-rate.ts';
 import { attemptLoops } from './own-loops/loop-trial.ts';
+import { drawSharedJob } from './samples/draw-shared-job.ts';
 import { attempt, type Violation } from './trial.ts';
 import type { Workload } from './workload.ts';
 
@@ -21,6 +23,11 @@ export interface Seeds {
 export interface Failure {
   readonly seed: number;
   readonly violations: readonly Violation[];
+}
+
+interface JobCounts {
+  readonly passed: number;
+  readonly tally: Tally;
 }
 
 export interface CampaignInit {
@@ -49,12 +56,26 @@ export function runLoopCampaign(init: CampaignInit): Promise<number> {
 }
 
 /** Simulates one job per seed. Returns how many passed, and how many of each kind had a process that exited with 0. */
-export async function runExitCodeCampaign(init: CampaignInit): Promise<{ passed: number; tally: Tally }> {
+export async function runExitCodeCampaign(init: CampaignInit): Promise<JobCounts> {
   // Imported on demand, because the other campaigns need no TensorFlow.js.
   const { attemptJob } = await import('./exit-codes/job-trial.ts');
+  return runJobs(init, drawJob, attemptJob);
+}
+
+/** Like `runExitCodeCampaign`, for jobs on shared data, whose samples it counts. */
+export async function runSampleCampaign(init: CampaignInit): Promise<JobCounts> {
+  const { attemptSharedJob } = await import('./samples/sample-trial.ts');
+  return runJobs(init, drawSharedJob, attemptSharedJob);
+}
+
+async function runJobs<Job extends Tally[number]['job']>(
+  init: CampaignInit,
+  draw: (seed: number) => Job,
+  attemptJob: (job: Job, trace: CampaignInit['trace']) => Promise<JobResult>,
+): Promise<JobCounts> {
   const tally: Tally = [];
   const passed = await countPassed(init, async (seed) => {
-    const job = drawJob(seed);
+    const job = draw(seed);
     const { violations, hasSucceeded } = await attemptJob(job, init.trace);
     tally.push({ job, hasSucceeded });
     return violations;

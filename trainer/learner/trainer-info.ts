@@ -7,8 +7,8 @@ import type { Dataset } from '../data/dataset.ts';
 import { maxMicroBatchSize } from '../machine/memory-needs.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
-import { isEvenSplit } from './covered-shards.ts';
 import { countsBySize } from './peer-shard.ts';
+import { isEvenSplit } from './shared-samples.ts';
 import { hostCopyWarnings } from './weight-placement.ts';
 
 const MAX_COUNTED_CLASSES = 32;

@@ -2,6 +2,7 @@ import type { LearnerInfo } from '../../peer/accumulator/accumulator-client.ts';
 import { type LossProbe, typicalLoss } from '../../peer/accumulator/guards/loss-probe.ts';
 import type { StepScaling } from '../../peer/accumulator/step-scaling.ts';
 import type { EvaluationScope, Learner, LearnerScores, LearnerSetup, LocalRound } from '../../peer/learner/learner.ts';
+import type { DealtLearner } from '../../peer/learner/learner-runner.ts';
 import type { LocalWeights } from '../../peer/learner/local-weights.ts';
 import type { ReplicaSize } from '../../peer/sync/replica-schedule.ts';
 import { REFRESHES } from '../../src/compression/schedule.ts';
@@ -20,7 +21,6 @@ import { Minibatches } from '../data/sampling/minibatches.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
-import { coveredSamples, isEvenSplit } from './covered-shards.ts';
 import { DeviceModelSteps } from './device-model-steps.ts';
 import { Evaluator } from './evaluator.ts';
 import { Schedule } from './learning-rate.ts';
@@ -31,6 +31,7 @@ import { fileSizer, usageOfData } from './model-file.ts';
 import { peerShard, sampleRandom } from './peer-shard.ts';
 import { PolyakLimit } from './polyak-limit.ts';
 import { SharedModel } from './shared-model.ts';
+import { isEvenSplit, SharedSamples } from './shared-samples.ts';
 import { startValues } from './start-values.ts';
 import { swarmConfigOf } from './swarm-config-of.ts';
 import { describeTrainer, lossWarnings } from './trainer-info.ts';
@@ -73,12 +74,12 @@ interface TrainerParts extends TrainerResources {
 }
 
 /** The built-in learner: a TensorFlow.js model, a data set, an optimizer, and optional pruning and quantization. */
-class Trainer implements Learner {
+class Trainer implements DealtLearner {
   readonly info: LearnerInfo;
   readonly labelSkew: number;
   readonly lossProbe: LossProbe;
   readonly sharedRefreshes: number;
-  readonly coverShards: Learner['coverShards'];
+  readonly sharedData: SharedSamples | undefined;
   readonly orthogonalizedMomentum: Float32Array | undefined;
   readonly weightStore: DeviceModel | undefined;
   readonly #manifest: Manifest;
@@ -106,14 +107,13 @@ class Trainer implements Learner {
     const sizeOf = fileSizer(manifest, usageOfData(dataset), budget?.coder);
     const compressor = createCompressor(model.layout, budget, sizeOf);
     const optimizer = optimizerOf(training).create(model.layout, training);
-    const minibatches = new Minibatches(dataset, indices, training.batchSize, sampleRandom(seed, shard));
+    const shared = isEvenSplit(manifest.data) ? new SharedSamples(dataset, manifest, shard, indices) : undefined;
+    const minibatches = new Minibatches(dataset, shared ?? indices, training.batchSize, sampleRandom(seed, shard));
     const limit = new PolyakLimit(training, usesBatchStatistics(parts.compute.layout));
     const stepParts = { limit, model, compressor, optimizer, minibatches, local: parts.weights };
     this.info = describeTrainer(parts, manifest, shard, indices);
     this.labelSkew = skew;
-    this.coverShards = isEvenSplit(manifest.data)
-      ? (missing) => minibatches.drawFrom(coveredSamples(dataset, manifest, shard, missing))
-      : undefined;
+    this.sharedData = shared;
     this.sharedRefreshes = compresses(budget) ? REFRESHES : 0;
     this.orthogonalizedMomentum = optimizer.orthogonalizedMomentum;
     this.lossProbe = lossProbe({ ...parts, indices }, manifest, shard);

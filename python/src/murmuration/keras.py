@@ -170,6 +170,8 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
             swarm._record_data(fit.epoch_iterator, batches.sample_count(fit.epoch_iterator))
         if swarm.peers > 1 and self._split is not False:
             self._deal(swarm, fit and fit.epoch_iterator)
+        if fit is not None and missed > 0 and self._split is not False:
+            batches.skip(fit.epoch_iterator, missed)
         return swarm
 
     def _deal(self, swarm: ArraySwarm, source: Any) -> None:

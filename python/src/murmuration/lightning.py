@@ -18,6 +18,7 @@ from ._torch.swarm import Swarm
 from ._torch.trainers.callback import JoiningCallback
 from ._torch.trainers.lightning_validation import PooledValidation, directions_of, refuse_weight_averaging
 from ._torch.trainers.output_folder import OutputFolder
+from ._torch.trainers.trainer_data import Place
 
 __all__ = ["SwarmCallback"]
 
@@ -199,13 +200,15 @@ class SwarmCallback(JoiningCallback, _Callback):  # type: ignore[misc]
             folder.wait_for_owner()
 
     def _split_new_loaders(self, trainer: Any, swarm: Swarm) -> None:
-        if swarm.peers == 1 and self._missed_steps == 0:
+        if swarm.peers == 1 and swarm._state is None and swarm.steps == 0:
             return
         loop = trainer.fit_loop
         for loader in loop._combined_loader.flattened:
             if not isinstance(loader, DataLoader) or loader not in self._split_loaders:
-                skipped_batches = self._missed_steps * trainer.accumulate_grad_batches
-                self._split_loader(loader, swarm, int(os.environ.get("PL_GLOBAL_SEED", 0)), skipped_batches)
+                # Lightning restores only a loader that has a state.
+                own_steps = swarm.steps - self._missed_steps if hasattr(loader, "state_dict") else 0
+                place = Place(trainer.accumulate_grad_batches, own_steps * trainer.accumulate_grad_batches)
+                self._split_loader(loader, swarm, int(os.environ.get("PL_GLOBAL_SEED", 0)), place)
             if isinstance(loader, DataLoader):
                 self._split_loaders.add(loader)
                 getattr(loader.sampler, "set_epoch", lambda _: None)(trainer.current_epoch)

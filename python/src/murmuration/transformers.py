@@ -16,6 +16,7 @@ from ._torch.trainers import trainer_best_model as best_model
 from ._torch.trainers import trainer_hooks as hooks
 from ._torch.trainers.callback import JoiningCallback
 from ._torch.trainers.output_folder import OutputFolder
+from ._torch.trainers.trainer_data import Place
 
 __all__ = ["SwarmCallback"]
 
@@ -42,6 +43,9 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
             `max_steps="auto"`, the peers share the trainer's steps: fast ones take more, and all end together.
     """
 
+    _can_extend = False
+    _own_steps = 0
+
     def on_train_begin(
         self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
     ) -> None:
@@ -57,9 +61,11 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         directions = best_model.directions_of(args, self._options.get("keep_best"))
         swarm = self._join(model, [kwargs["optimizer"]], step, state.max_steps, batch_size, directions)
         try:
+            variables = {} if frame is None else frame.f_locals
             if frame is not None:
-                self._extend(trainer, swarm, frame.f_locals)
-            self._prepare(swarm, args, state, kwargs["lr_scheduler"], kwargs["train_dataloader"])
+                self._extend(trainer, swarm, variables)
+            self._prepare(swarm, args, state, kwargs["lr_scheduler"])
+            self._deal(swarm, args, kwargs["train_dataloader"], variables.get("steps_trained_in_current_epoch", 0))
         except BaseException as error:
             swarm._leave_after(error, is_acknowledged=True)
             raise
@@ -76,6 +82,8 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         # Another callback may have evaluated since the step.
         self.swarm._end_evaluation()
         self.swarm.step()
+        if self.swarm._schedule_hold is not None and self._can_extend:
+            state.max_steps = self._own_steps + self.swarm._schedule_hold.steps
         is_shared = self._max_steps is not None
         if is_shared and not is_counting(kwargs["lr_scheduler"]):
             state.stateful_callbacks[_PROGRESS_KEY] = {"progress": self.swarm.progress}
@@ -108,8 +116,8 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
             self.summary = self.swarm.finish()
             self._folder.wait_for_owner()
 
-    def _prepare(self, swarm: Swarm, args: TrainingArguments, state: TrainerState, scheduler: Any, loader: Any) -> None:
-        """Adapts the output folder, the schedule and the data to this peer's place in the swarm."""
+    def _prepare(self, swarm: Swarm, args: TrainingArguments, state: TrainerState, scheduler: Any) -> None:
+        """Adapts the output folder and the schedule to this peer's place in the swarm."""
         self._folder = OutputFolder(args.output_dir, swarm)
         args.output_dir = self._folder.path
         self._was_stopping = False
@@ -118,9 +126,19 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         if self._max_steps is None:
             # Raising `global_step` instead would make the Trainer average its first loss over steps that it never took.
             state.max_steps = max(state.global_step + 1, state.max_steps - missed_steps)
-        missed_batches = missed_steps * args.gradient_accumulation_steps * args.world_size
+        self._own_steps = state.max_steps
+
+    def _deal(self, swarm: Swarm, args: TrainingArguments, loader: Any, skipped_batches: int) -> None:
+        """The steps on the shares of lost peers come on top of the trainer's own."""
         seed = args.seed if args.data_seed is None else args.data_seed
-        self._split_loader(loader, swarm, seed, missed_batches, _repeated_samples(args))
+        place = Place(args.gradient_accumulation_steps * args.world_size, skipped_batches * args.world_size)
+        cursor = self._split_loader(loader, swarm, seed, place, _repeated_samples(args))
+        if cursor is None or swarm.peers == 1 or (per_step := cursor.items_per_step) is None:
+            return
+        # The step count of a peer that returns includes such steps of the others.
+        epoch, index = cursor.own_position()
+        earlier = max(0, swarm.steps - math.ceil(index / per_step)) if epoch == 0 else 0
+        swarm._hold_schedulers(lambda: earlier + cursor.other_items / per_step, lambda _: True)
 
     def _extend(self, trainer: Any, swarm: Swarm, variables: dict[str, Any]) -> None:
         # This callback has to see the decisions of all others, such as early stopping, before the Trainer saves.
@@ -131,10 +149,15 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         if not hooks.has_phases(trainer):
             warn("this peer cannot pass its last epoch, nor leave after an exception; upgrade to transformers 5.3")
             return
-        if self._max_steps is not None:
-            hooks.lift_limits(trainer, swarm, variables)
+        self._can_extend = True
+        hooks.lift_limits(trainer, swarm, variables, lambda: self._max_steps is not None or self._has_further_steps)
         hooks.wrap(trainer, "_load_best_model", swarm, lambda load: self._finish_with_best(trainer, swarm, load))
         hooks.leave_on_exception(trainer, swarm)
+
+    @property
+    def _has_further_steps(self) -> bool:
+        hold = None if self.swarm is None else self.swarm._schedule_hold
+        return hold is not None and hold.steps > 0
 
     def _finish_before_saving(self, args: TrainingArguments, control: TrainerControl) -> None:
         control.should_save = control.should_save or args.save_strategy == "steps"

@@ -80,9 +80,9 @@ class SwarmCallback(JoiningCallback):
     def on_train_epoch_start(self, trainer: Any) -> None:
         swarm = self._swarm
         # The trainer builds another loader if it runs out of memory.
-        if self._split and trainer.train_loader is not self._loader:
+        if self._split and swarm.peers > 1 and trainer.train_loader is not self._loader:
             self._loader = trainer.train_loader
-            cycle_loader(self._loader, *swarm._deal_data(), trainer.args.seed, 0)
+            cycle_loader(self._loader, *swarm._deal_data(), trainer.args.seed)
             trainer.train_loader.reset()
         self._close_mosaic = trainer.args.close_mosaic
         if (epoch := self._swarm_epoch()) is not None:

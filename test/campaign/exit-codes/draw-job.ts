@@ -11,6 +11,7 @@ export interface Preemption {
   /** Counts the steps of all processes of the site. */
   readonly atStep: number;
   readonly isGraceful: boolean;
+  /** Infinity if it never returns. */
   readonly downMs: number;
 }
 
@@ -18,6 +19,10 @@ export interface DrawnSite {
   /** Whether the site never starts. */
   readonly isMissing: boolean;
   readonly isLarge: boolean;
+  /** The time before the site first starts. */
+  readonly delayMs?: number;
+  /** How many times as long as `stepMs` its steps take. */
+  readonly slowdown?: number;
   readonly preemptions: readonly Preemption[];
   /** From this step on, no file can be written to these folders. */
   readonly fullDisk: { readonly atStep: number; readonly folders: readonly ('state' | 'models')[] } | null;
@@ -73,6 +78,6 @@ const FULL_FOLDERS = [['state'], ['models'], ['state', 'models']] as const;
 /** In bytes per second. The dense model has about 5 kB. */
 const SLOW_RATES = [1_000, 3_000];
 
-function pick<T>(random: Random, from: readonly T[]): T {
+export function pick<T>(random: Random, from: readonly T[]): T {
   return from[random.below(from.length)]!;
 }

@@ -7,12 +7,12 @@ import { asBytes } from '../../../src/support/bytes.ts';
 import { useCpuBackend } from '../../support/cpu-backend.ts';
 import { type DrawnJob, LARGE_FACTOR, STEPS } from './draw-job.ts';
 import { Perceptron } from './perceptron.ts';
-import { MODEL_FILE, type Process, type Program } from './site.ts';
+import { MODEL_FILE, type Process, type Program, type SiteJob } from './site.ts';
 import { BATCH, CLASSES_PER_SITE, drawSample, scoreOf, testSamples } from './site-data.ts';
 
 const LEARNING_RATE = 0.2;
 /** The status of a process that ends on SIGTERM. */
-const TERMINATED = 143;
+export const TERMINATED = 143;
 
 /** A user's script with the TypeScript client. It exits with 0 unless something throws. */
 export async function loopProgram(job: DrawnJob): Promise<Program> {
@@ -60,7 +60,7 @@ async function train(job: DrawnJob, process: Process, network: Perceptron, model
   return 0;
 }
 
-function hostOf(job: DrawnJob, { site, simulator, machine, disk, join, kill, emit }: Process): SidecarHost {
+export function hostOf(job: SiteJob, { site, simulator, machine, disk, join, kill, emit }: Process): SidecarHost {
   const sidecar = new VirtualSidecar(
     { simulator, machine, disk, power: kill, emit },
     { index: site, peers: job.sites.length, join, coding: 'free', state: '/state' },

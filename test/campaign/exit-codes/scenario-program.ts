@@ -105,7 +105,7 @@ async function plan({ seed, sites, compresses, stopAtStep, stepMs }: DrawnJob) {
   }
 }
 
-async function runPeer(manifest: Manifest, resources: TrainerResources, process: Process): Promise<number> {
+export async function runPeer(manifest: Manifest, resources: TrainerResources, process: Process): Promise<number> {
   const { site, simulator, machine, random, disk, join, term, kill, onStep } = process;
   const { clock, hub } = simulator;
   const setup = trainerSetupOf({ ...resources, compute: observed(resources.compute, onStep) }, manifest);

@@ -50,9 +50,11 @@ export interface Success {
   readonly replicas: readonly Float32Array[];
 }
 
+export type SiteJob = Pick<DrawnJob, 'seed' | 'sites' | 'stepMs'>;
+
 export interface SiteComponents {
   readonly simulator: LoopSimulator;
-  readonly program: Program;
+  readonly program: Pick<Program, 'run'>;
   readonly say: (what: string) => void;
 }
 
@@ -61,13 +63,13 @@ export class Site {
   /** The replica at the latest step. That of a preempted process is gone, and does not count as one at the end. */
   replica: Float32Array | null = null;
   readonly #components: SiteComponents;
-  readonly #job: DrawnJob;
+  readonly #job: SiteJob;
   readonly #index: number;
   readonly #files = new Map<string, Uint8Array>();
   #steps = 0;
   #starts = 0;
 
-  constructor(components: SiteComponents, job: DrawnJob, index: number) {
+  constructor(components: SiteComponents, job: SiteJob, index: number) {
     this.#components = components;
     this.#job = job;
     this.#index = index;
@@ -80,13 +82,16 @@ export class Site {
   /** Runs the job until a process ends without having been preempted. Calls `onSuccess` for each exit with 0. */
   async submit(onSuccess: () => void): Promise<void> {
     const { simulator, say } = this.#components;
-    if (this.#job.sites[this.#index]!.isMissing) return;
+    const { isMissing, delayMs } = this.#job.sites[this.#index]!;
+    if (isMissing) return;
+    if (delayMs) await sleep(simulator.clock, delayMs);
     for (let isFirst = true; ; isFirst = false) {
       const { status, preemption } = await this.#runProcess(isFirst);
       say(status === null ? 'killed' : `exit ${status}`);
       if (status === 0) onSuccess();
       if (preemption === undefined || status === 0) return;
       this.replica = null;
+      if (preemption.downMs === Number.POSITIVE_INFINITY) return;
       await sleep(simulator.clock, preemption.downMs);
     }
   }
@@ -94,8 +99,9 @@ export class Site {
   /** The status is null if the process was killed. */
   async #runProcess(isFirst: boolean): Promise<{ status: number | null; preemption: Preemption | undefined }> {
     const { simulator, program, say } = this.#components;
-    const { seed, sites, stepMs } = this.#job;
+    const { seed, sites } = this.#job;
     const site = this.#index;
+    const stepMs = this.#job.stepMs * (sites[site]!.slowdown ?? 1);
     const random = seededRandom(`job ${seed}, site ${site}, start ${this.#starts++}`);
     const [term, kill] = [new AbortController(), new AbortController()];
     const killed = new Promise<null>((resolve) => kill.signal.addEventListener('abort', () => resolve(null)));

@@ -5,7 +5,7 @@ const MIN_SUCCESS_RATE = 0.6;
 /** Fewer jobs, as in a replay, say nothing about the rate. */
 const MIN_JOBS = 5;
 
-export type Tally = { readonly job: DrawnJob; readonly hasSucceeded: boolean }[];
+export type Tally = { readonly job: Pick<DrawnJob, 'kind'>; readonly hasSucceeded: boolean }[];
 
 /** Judges, for scenarios and for own loops, whether enough jobs have had a process that exited with 0. */
 export function successRates(tally: Tally): { text: string; isEnough: boolean }[] {

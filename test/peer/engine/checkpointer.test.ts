@@ -30,6 +30,7 @@ function checkpointsOf(clock: VirtualClock, kept: Uint8Array | null = null, vect
       store: { place: 'a slow disk', load: async () => kept, save },
       swarm: new SwarmClock(new Members(clock, () => {}), 1_000),
       counters: new Counters(),
+      data: { save: () => undefined, restore() {} },
       absences: { save: () => ({ skew: null, missedSteps: [] }), restore() {} },
       reporter: new EventReporter(clock, { self: 'a', emit: () => {} }),
     },

@@ -1,41 +1,38 @@
-import { configError } from '../../../src/support/errors.ts';
 import { mixedBits, type Random } from '../../../src/support/random.ts';
 import { type Dataset, type Minibatch, readTargets, sampleSize } from '../dataset.ts';
+import { ShuffledEpochs } from './shuffled-epochs.ts';
 
 /** The parts of a data set that are needed to draw minibatches. */
 export type Source = Pick<Dataset, 'train' | 'sampleShape' | 'targetSize'>;
 
-/**
- * An endless stream of minibatches from a shard. Each epoch visits every sample once, in a new random order. A
- * minibatch can span two epochs, so all minibatches have the same size.
- */
+/** An endless sequence of sample indices. */
+export interface SampleOrder {
+  next(): number;
+  /** Call before `next`, with the number of samples that earlier processes have drawn. */
+  skip(samples: number): void;
+}
+
+/** An endless stream of minibatches. A minibatch can span two epochs, so all minibatches have the same size. */
 export class Minibatches {
   readonly #source: Source;
   readonly #sampleSize: number;
-  #order: Uint32Array;
-  readonly #random: Random;
+  readonly #order: SampleOrder;
   /** The seed for augmentation and dropout. */
   readonly #seed: number;
   readonly #inputs: Float32Array;
   readonly #targets: Float32Array;
   readonly #batch: number;
-  #position: number;
   #drawn = 0;
 
   /**
-   * @param shard the sample indices to draw from. The array is not modified.
+   * @param samples An order, or the indices of a shard, of which each epoch visits every one once, in a new random order.
    * @throws CONFIG_INVALID if the shard is empty
    */
-  constructor(source: Source, shard: Uint32Array, batch: number, random: Random) {
-    if (shard.length === 0) {
-      throw configError('data.train', 'this peer has no training samples', 'use more samples or fewer peers');
-    }
+  constructor(source: Source, samples: Uint32Array | SampleOrder, batch: number, random: Random) {
     this.#source = source;
     this.#sampleSize = sampleSize(source);
-    this.#order = shard.slice();
-    this.#random = random;
+    this.#order = samples instanceof Uint32Array ? orderOf(new ShuffledEpochs(samples, () => random)) : samples;
     this.#seed = random.fork('samples').below(2 ** 31);
-    this.#position = shard.length;
     this.#batch = batch;
     this.#inputs = new Float32Array(batch * this.#sampleSize);
     this.#targets = new Float32Array(batch * source.targetSize);
@@ -49,7 +46,7 @@ export class Minibatches {
     const count = this.#batch;
     const seed = mixedBits(this.#seed, this.#drawn);
     for (let row = 0; row < count; row++) {
-      const index = this.#nextIndex();
+      const index = this.#order.next();
       const draw = mixedBits(this.#seed, this.#drawn++);
       train.read(index, inputs, row * this.#sampleSize, draw);
       readTargets(train, index, targets, row * targetSize, draw);
@@ -57,31 +54,19 @@ export class Minibatches {
     return { count, inputs, targets, seed };
   }
 
-  /** Begins a new epoch with other samples. The array is not modified. */
-  drawFrom(shard: Uint32Array): void {
-    this.#order = shard.slice();
-    this.#position = shard.length;
-  }
-
   /** Skips the given number of samples, as if they had been drawn. */
   advance(samples: number): void {
     this.#drawn += samples;
-    for (let left = samples; left > 0;) {
-      this.#startEpochIfNeeded();
-      const step = Math.min(left, this.#order.length - this.#position);
-      this.#position += step;
-      left -= step;
-    }
+    this.#order.skip(samples);
   }
+}
 
-  #nextIndex(): number {
-    this.#startEpochIfNeeded();
-    return this.#order[this.#position++]!;
-  }
-
-  #startEpochIfNeeded(): void {
-    if (this.#position < this.#order.length) return;
-    this.#random.shuffle(this.#order);
-    this.#position = 0;
-  }
+function orderOf(epochs: ShuffledEpochs): SampleOrder {
+  let drawn = 0;
+  return {
+    next: () => epochs.at(Math.floor(drawn / epochs.length), drawn++ % epochs.length),
+    skip(samples) {
+      drawn += samples;
+    },
+  };
 }

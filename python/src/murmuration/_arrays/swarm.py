@@ -61,7 +61,7 @@ class ArraySwarm(Membership):
                 self._state_files.append(buffers.file)
                 self._open_data_record(self._state, options)
         self._correction_hint = "add gradients = swarm.correct(gradients) before the optimizer's update"
-        self._splitter = Splitter(split, *self._share)
+        self._splitter = Splitter(split, *self._share, self._syncs.data)
         if seed is not None:
             self._shares_data = True
             seed = own_seed(seed, self.shard, 0, self.steps)

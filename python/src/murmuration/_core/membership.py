@@ -308,6 +308,8 @@ class Membership:
             if self._shares_data and not self._has_reported_sharing and self._syncs.peer is not None:
                 self._has_reported_sharing = True
                 self._syncs.peer.stream.post("observe", observation="shared-data")
+            for _ in range(steps):
+                self._syncs.data.after_step()
             self._syncs.advance(steps)
         self._schedule.advance(self.steps, self._syncs.unsynced_steps + self._syncs.streaming_steps)
         self.done = self.done or self._schedule.is_complete

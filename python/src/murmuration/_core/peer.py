@@ -79,14 +79,14 @@ class Peer:
             self._stream.reserve(joined["next"]["partition"])
         return {**joined, "order": self._order, "isSimulated": opening["isSimulated"]}
 
-    def sync(self, steps: int, optimizer: str, step_size: float | None) -> dict[str, Any]:
+    def sync(self, steps: int, optimizer: str, step_size: float | None, data: Mapping[str, Any]) -> dict[str, Any]:
         """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""
         weights = self.trainable()
         self.stream.drain()
         gradient = self.first_gradient()()
         self._transfer.upload_gradients(self._weights.gradient_rows(0, None))
         self._transfer.upload("weights", weights, stepSize=step_size)
-        response = self.sidecar.request("sync", steps=steps, optimizer=optimizer, gradient=gradient)
+        response = self.sidecar.request("sync", steps=steps, optimizer=optimizer, gradient=gradient, data=data)
         self._transfer.download("weights", weights)
         self._transfer.download_correction(response["variates"])
         if response["probes"] and self._probe is not None:
@@ -150,12 +150,13 @@ class Peer:
         blocked_seconds: float,
         best: BestModel | None,
         shares_data: bool,
+        data: Mapping[str, Any],
     ) -> dict[str, Any]:
         """Waits for the other peers and overwrites the model with the final weights and buffers."""
         weights = self._weights
         changed, tensors = weights.changed(), weights.describe(is_end=True)
         candidate = None if best is None else {"loss": best.loss, "hasWeights": best.load is not None}
-        ending = {"steps": steps, "blockedMs": 1000 * blocked_seconds, "best": candidate}
+        ending = {"steps": steps, "blockedMs": 1000 * blocked_seconds, "best": candidate, **data}
         ended = self.sidecar.request("end", **ending, tensors=tensors, changed=changed)
         offered = ended["buffers"]
         self._transfer.upload("weights", self.trainable(), stepSize=step_size)

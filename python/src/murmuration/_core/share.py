@@ -1,12 +1,16 @@
 """Deals a dataset to the peers, in the same way whatever their frameworks."""
 
+from __future__ import annotations
+
+import functools
 import numbers
-import random
 import weakref
 from collections.abc import Callable, Iterator, Sequence, Sized
 from typing import Any
 
 from .arguments import checked
+from .permutation import permutation
+from .split_data import SplitData
 
 
 class _Order:
@@ -15,13 +19,23 @@ class _Order:
     def __init__(self, length: int, shard: int, peers: int, seed: int) -> None:
         self._shard, self._peers, self._seed = shard, peers, seed
         self.shares: weakref.WeakSet[Share] = weakref.WeakSet()
+        self.is_together = False
+        """Whether all of those shares have begun the latest iteration."""
         self.set_epoch(0, length)
 
     def set_epoch(self, epoch: int, length: int) -> None:
-        order = list(range(length))
-        random.Random(f"{self._seed}/{epoch}").shuffle(order)
-        self.indices = order[self._shard :: self._peers]
         self.epoch, self.is_iterated = epoch, False
+        self.positions = range(self._shard, length, self._peers)
+        self.at = permutation(length, self._seed, epoch)
+        vars(self).pop("indices", None)
+
+    @functools.cached_property
+    def indices(self) -> list[int]:
+        return list(map(self.at, self.positions))
+
+    def open(self, share: int, shares: int, epoch: int, first: int) -> Iterator[int]:
+        length = self.positions.stop
+        return map(permutation(length, self._seed, epoch), range(first * shares + share, length, shares))
 
 
 # The iterators that have not yielded anything yet, by the identity of their share.
@@ -34,8 +48,12 @@ class Share:
     Paired shares draw a new one only if all begin an iteration together, as in `zip`.
     """
 
-    def __init__(self, dataset: Any, shard: int, peers: int, seed: int) -> None:
+    def __init__(self, dataset: Any, shard: int, peers: int, seed: int, data: SplitData | None = None) -> None:
         self.dataset = dataset
+        self._passes = None if data is None else data.add(len(dataset))
+        self._key = len(dataset), seed
+        if data is not None:
+            data.fixed_shares.add(self._key)
         self._follow(_Order(len(dataset), shard, peers, seed))
 
     @property
@@ -43,13 +61,13 @@ class Share:
         return (len(self), *self.dataset.shape[1:])
 
     def __len__(self) -> int:
-        return len(self._indices)
+        return len(self._order.positions)
 
     def __getitem__(self, index: Any) -> Any:
         # pandas would look up labels or columns.
         rows = getattr(self.dataset, "iloc", self.dataset)
         if isinstance(index, numbers.Integral):
-            return rows[self._indices[int(index)]]
+            return rows[self._order.at(self._order.positions[int(index)])]
         indices = self._indices[index] if isinstance(index, slice) else self._select(index)
         if isinstance(indices, int) or rows is not self.dataset:
             return rows[indices]
@@ -60,7 +78,8 @@ class Share:
     def __iter__(self) -> Iterator[Any]:
         order, samples = self._order, self._samples()
         _unstarted[id(self)] = samples
-        if all(id(each) in _unstarted for each in order.shares):
+        order.is_together = all(id(each) in _unstarted for each in order.shares)
+        if order.is_together:
             if order.is_iterated:
                 self.set_epoch(order.epoch + 1)
             order.is_iterated = True
@@ -68,6 +87,8 @@ class Share:
 
     def set_epoch(self, epoch: int) -> None:
         self._order.set_epoch(epoch, len(self.dataset))
+        if self._passes is not None and epoch > 0:
+            self._passes.data.fixed_shares.discard(self._key)
 
     @property
     def _indices(self) -> list[int]:
@@ -78,8 +99,18 @@ class Share:
         order.shares.add(self)
 
     def _samples(self) -> Iterator[Any]:
-        _unstarted.pop(id(self), None)
-        yield from map(getattr(self.dataset, "iloc", self.dataset).__getitem__, self._indices)
+        order, passes, iterator = self._order, self._passes, _unstarted.pop(id(self), None)
+        if passes is None or not order.is_together:
+            indices = iter(self._indices)
+        else:
+            passes.check_consumer(iterator)
+            shares = passes.data.shares
+            indices = passes.run(
+                order.epoch, lambda share, *position: order.open(share, shares, *position), lambda: iter(self._indices)
+            )
+        # The generator must not hold itself, or a loop that breaks would not end its pass.
+        del iterator
+        yield from map(getattr(self.dataset, "iloc", self.dataset).__getitem__, indices)
 
     def _select(self, index: Any) -> Any:
         """Indexes the indices of this share with an array, as the framework would."""
@@ -92,8 +123,8 @@ class Share:
 class Splitter:
     """Implements `Swarm.split`. It pairs the shares of data of one length, which may be inputs and their labels."""
 
-    def __init__(self, split_one: Callable[[Any, int, int, int], Any], shard: int, peers: int) -> None:
-        self._split_one: Callable[[Any, int], Any] = lambda data, seed: split_one(data, shard, peers, seed)
+    def __init__(self, split_one: Callable[..., Any], shard: int, peers: int, account: SplitData | None = None) -> None:
+        self._split_one: Callable[[Any, int], Any] = lambda data, seed: split_one(data, shard, peers, seed, account)
         self._orders: weakref.WeakValueDictionary[tuple[int, int], _Order] = weakref.WeakValueDictionary()
 
     def split(self, data: Any, more: Sequence[Any], seed: int) -> Any:

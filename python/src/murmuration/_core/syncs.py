@@ -6,11 +6,15 @@ from typing import Any
 
 from .loss_probe import LossProbe
 from .peer import BestModel, Peer
+from .split_data import SplitData
 from .stream import Turn
 from .weights import Site, Weights
 
 
 class Syncs:
+    data: SplitData
+    """Set by `join`."""
+
     def __init__(
         self, weights: Weights, site: Site, probe: LossProbe | None, on_response: Callable[[dict[str, Any]], None]
     ) -> None:
@@ -38,6 +42,8 @@ class Syncs:
             joined = self.lead(lambda peer: peer.join(options, broadcasts_buffers, self._site.is_distributed))
             self._weights.start(joined["order"])
         self.plan, self._is_simulated = joined["next"], joined["isSimulated"]
+        ends_by_steps, has_own_checkpoint = joined["progress"] is not None, options.get("step", 0) > 0
+        self.data = SplitData(joined["shard"], joined["deal"], ends_by_steps, has_own_checkpoint)
         return joined
 
     def advance(self, steps: int) -> None:
@@ -82,8 +88,9 @@ class Syncs:
             self._has_settled(waits=True)
         weights.stopwatch.catch_up()
         steps, step_size, blocked = self.unsynced_steps, weights.take_step_size(), weights.stopwatch.take()
+        data = {"data": self.data.report(is_last=True), "hasFixedShare": self.data.has_fixed_share}
         with weights.changing(is_last=True):
-            result = self.lead(lambda peer: peer.finish(steps, timeout, step_size, blocked, best, shares_data))
+            result = self.lead(lambda peer: peer.finish(steps, timeout, step_size, blocked, best, shares_data, data))
             weights.spread(result["buffers"])
         self.unsynced_steps = 0
         return result
@@ -117,7 +124,7 @@ class Syncs:
         weights = self._weights
         steps, kind, step_size = self.unsynced_steps, weights.take_optimizer_kind(), weights.take_step_size()
         with weights.changing(is_last=False):
-            response = self.lead(lambda peer: peer.sync(steps, kind, step_size))
+            response = self.lead(lambda peer: peer.sync(steps, kind, step_size, self.data.report()))
             weights.spread([])
         self._conclude(response)
         self.unsynced_steps = 0
@@ -149,7 +156,8 @@ class Syncs:
         times = {"blockedMs": 1000 * weights.stopwatch.take(), "waitedMs": 1000 * self._waited_seconds}
         kind, self._waited_seconds = weights.take_optimizer_kind(), 0.0
         if peer is not None:
-            peer.stream.start_sync(stage, partition, is_measured, gradient, steps=steps, optimizer=kind, **times)
+            fields = {"steps": steps, "optimizer": kind, "data": self.data.report(), **times}
+            peer.stream.start_sync(stage, partition, is_measured, gradient, **fields)
 
     def _take_turn(self, peer: Peer, steps: int) -> Turn:
         # A host that runs far ahead of its device would skip most syncs. The device still has a step queued afterward.
@@ -184,7 +192,7 @@ class Syncs:
         if variates is not None and self.peer is not None and "announce" in orders:
             self._announcement = orders["announce"], variates.factorize(orders["announce"])
             self._announce_if_ready()
-        self.plan = response["next"]
+        self.plan, self.data.deal = response["next"], response["deal"]
         self._on_response(response)
 
     def _announce_if_ready(self) -> None:

@@ -39,6 +39,28 @@ def deal(epoch_iterator: Any, shard: int, peers: int) -> None:
     epoch_iterator._get_iterator = share
 
 
+def skip(epoch_iterator: Any, batches: int) -> None:
+    """Goes on after the `batches` that earlier processes have trained on. An epoch keeps its length if that is known."""
+    whole, count = epoch_iterator._get_iterator, epoch_iterator.data_adapter.num_batches
+    left = batches % count if count else batches
+
+    def resumed() -> Iterator[Any]:
+        nonlocal left
+        if count:
+            yield from itertools.islice(itertools.chain.from_iterable(whole() for _ in range(2)), left, left + count)
+            return
+        while True:
+            skipped, left, taken = left, 0, 0
+            for taken, batch in enumerate(whole(), 1):
+                if taken > skipped:
+                    yield batch
+            if taken > skipped or taken == 0:
+                return
+            left = skipped - taken
+
+    epoch_iterator._get_iterator = resumed
+
+
 def rotate(epoch_iterator: Any, shard: int, peers: int) -> None:
     """Keeps the order of the batches, for a model whose state carries over. Each peer begins at another one."""
     whole, count = epoch_iterator._get_iterator, epoch_iterator.data_adapter.num_batches

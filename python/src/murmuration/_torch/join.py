@@ -231,7 +231,7 @@ def _split_with_schedule(
 ) -> ScheduleCheck | None:
     """Splits a loader in place. If that shortens the run, it returns what fits the schedule to it."""
     batches = length_of(loader)
-    split_loader(loader, *swarm._share, seed or 0)
+    split_loader(loader, *swarm._share, seed or 0, swarm.peers > 1)
     if not 0 < length_of(loader) < batches or swarm._schedule.max_steps is not None:
         return None
     found = schedulers_of(optimizers) if schedulers == [None] else schedulers

@@ -9,7 +9,6 @@ from typing import Any, BinaryIO
 import torch
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import ReduceLROnPlateau
-from torch.utils.data import DataLoader
 
 from .._core.errors import MurmurationError
 from .._core.state_file import StateFile
@@ -45,6 +44,8 @@ class LoopState:
         self._resumes_epochs = not has_own_checkpoint
         self._saved: dict[str, Any] = group.lead(lambda: self.file.load(_read) or {})
         self._first_progress = progress()
+        self.order_seed: int = self._saved.get("order_seed", torch.initial_seed())
+        """Shuffles the loader of a single peer, alike in all of its processes."""
         self._optimizers: weakref.WeakKeyDictionary[Optimizer, OptimizerState] = weakref.WeakKeyDictionary()
         self._schedulers: list[Any] | None = None
         self._positions: list[Position] = []
@@ -62,8 +63,7 @@ class LoopState:
             if "count" in each
         )
 
-    def track(self, loader: DataLoader[Any]) -> None:
-        position = Position(loader, self._on_pass)
+    def track(self, position: Position) -> None:
         saved = self._saved.get("positions", [])[len(self._positions) :]
         if saved and self._resumes_epochs:
             position.load_state_dict(saved[0], self._first_progress - self._saved["progress"])
@@ -85,10 +85,6 @@ class LoopState:
                 restore_scheduler(scheduler, saved, self._saved["progress"], self._progress())
         return True
 
-    def after_step(self) -> None:
-        for position in self._positions:
-            position.after_step()
-
     def before_finish(self, is_done: bool) -> None:
         """Raises an error if the loop has ended among the epochs that it was only passing through."""
         if self._has_replayed:
@@ -98,11 +94,7 @@ class LoopState:
             hint = f"if the script chooses its first epoch itself or stops early, pass step={self._first_progress}"
             raise MurmurationError("CONFIG_INVALID", f"state: {problem}; {hint}")
 
-    def release(self) -> None:
-        for position in self._positions:
-            position.release()
-
-    def _on_pass(self, is_completed: bool) -> None:
+    def on_pass(self, is_completed: bool) -> None:
         # A loop that accumulates gradients takes no step after a single batch.
         for optimizer in self._optimizers if self.ignores_step else ():
             optimizer.zero_grad(set_to_none=True)
@@ -135,6 +127,7 @@ class LoopState:
             "optimizers": [each for each in states if each is not None],
             "schedulers": [scheduler_state(each) for each in self._schedulers or []],
             "positions": [each.state_dict() for each in self._positions],
+            "order_seed": self.order_seed,
         }
         torch.save(content, file)
 

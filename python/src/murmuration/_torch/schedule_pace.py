@@ -24,7 +24,7 @@ class SchedulePace:
         self.scheduler = scheduler
         self.is_active = False
         self._whole, self._own = whole, own
-        self._length = _planned_length(scheduler, whole)
+        self._length = planned_length(scheduler, whole)
         self._optimizer_steps = 0
         # The count that the scheduler would have without this class, and the one that it had after the last step.
         self._position, self._count = steps, 0
@@ -38,9 +38,7 @@ class SchedulePace:
             self._begin(count)
             return
         # One that is stepped once per epoch needs no help, and a lambda may read a length that has been corrected.
-        if not self.is_active and (
-            count == self._count or _planned_length(self.scheduler, self._whole) != self._length
-        ):
+        if not self.is_active and (count == self._count or planned_length(self.scheduler, self._whole) != self._length):
             self._length = None
             return
         if not self.is_active:
@@ -74,10 +72,10 @@ class SchedulePace:
         info("the loop goes on after the epochs of its schedule, so the scheduler follows the loop's steps again")
 
 
-def _planned_length(scheduler: Any, epoch: int, start: int = 0) -> int | None:
+def planned_length(scheduler: Any, epoch: int, start: int = 0) -> int | None:
     """Returns the step at which a schedule from `start` on ends, if that is the end of an epoch of `epoch` steps."""
     if milestones := getattr(scheduler, "_milestones", None):
-        return _planned_length(scheduler._schedulers[-1], epoch, start + milestones[-1])
+        return planned_length(scheduler._schedulers[-1], epoch, start + milestones[-1])
     if functions := getattr(scheduler, "lr_lambdas", None):
         length = _first_zero(functions[0], range(epoch - start % epoch, MAX_EPOCHS * epoch, epoch))
     else:

@@ -1,13 +1,15 @@
 """The handle that `join` returns."""
 
+import math
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, overload
 
 from torch import nn
 from torch.optim import Optimizer
 from torch.utils.data import DataLoader
 
+from .._core.cursor import Cursor
 from .._core.errors import MurmurationError
 from .._core.interrupts import deferred_interrupt
 from .._core.loss_probe import LossProbe
@@ -18,7 +20,9 @@ from . import departures, model_file
 from .averages import MovingAverage
 from .data.data_check import DataCheck
 from .data.data_sketch import Rows, sketch_of
-from .data.split import inner_loader, is_stream, split
+from .data.loaders import Loaders, epoch_lengths
+from .data.position import Position
+from .data.split import inner_loader, is_stream, split, split_loader
 from .gradient_hook import GradientHook
 from .group import Group
 from .loop_state import LoopState
@@ -26,6 +30,9 @@ from .observer import Observer
 from .privacy import Privacy, shared_noise_error, shared_records_error
 from .replicas import require_replicas
 from .schedule_check import ScheduleCheck
+from .schedule_hold import ScheduleHold
+from .schedule_pace import planned_length
+from .schedulers import schedulers_of
 from .step_counter import StepCounter
 from .tracked_model import TrackedModel
 from .uncounted_steps import watch_for_uncounted_steps
@@ -55,6 +62,7 @@ class Swarm(Membership):
         self._module = model
         self._gradients: GradientHook | None = None
         self._schedule_check: ScheduleCheck | None = None
+        self._schedule_hold: ScheduleHold | None = None
         self._data_check: DataCheck | None = None
         self._model = TrackedModel(model, optimizers, broadcast_buffers, average)
         if probe is not None and self._model.is_sharded:
@@ -79,13 +87,15 @@ class Swarm(Membership):
         parameters = [each.tensor for each in self._model.trainable]
         with following([] if average is None else average.pairs()):
             self._join(parameters, options, broadcast_buffers)
+        self._loaders = Loaders(self._syncs.data, group.is_distributed)
+        self._cleanup.callback(self._loaders.release)
         self._loop_state: LoopState | None = None
         if self._state is not None:
             with self._requesting():
                 self._resume(self._state, group, options)
         self._privacy.reseed()
         self._privacy.account_for(self._earlier_steps)
-        self._splitter = Splitter(split, *self._share)
+        self._splitter = Splitter(split, *self._share, self._syncs.data)
         departures.forget(parameters)
         self._counter.start()
         if self._weights.variates is not None:
@@ -135,7 +145,6 @@ class Swarm(Membership):
         copies, schedule, has_own_checkpoint = self._weights.copies, self._schedule, options.get("step", 0) > 0
         loop = LoopState(state, self._model, copies, group, lambda: schedule.progress, has_own_checkpoint)
         self._loop_state = self._counter.loop_state = loop
-        self._cleanup.callback(loop.release)
         if group.is_leader:
             self._state_files.append(loop.file)
             self._open_data_record(state, options, group.size)
@@ -151,15 +160,44 @@ class Swarm(Membership):
             self._record_data(loader.dataset, length_of(loader.dataset), lambda: sketch_of(loader))
 
     def _track(self, data: Any) -> None:
-        """Makes a loader resume where it was. A private one has no order, and its every step adds noise."""
-        loader = inner_loader(data)
-        if self._loop_state is not None and loader is not None and not (self._privacy.is_active or self._has_left):
-            self._loop_state.track(loader)
+        """Makes a loader follow the account, and resume. A private one has no order, and its every step adds noise."""
+        loader, state = inner_loader(data), self._loop_state
+        if loader is None or self._privacy.is_active or self._has_left:
+            return
+        if state is not None and self.peers == 1 and not is_stream(loader):
+            split_loader(loader, 0, 1, state.order_seed, is_needed=True)
+        position = self._loaders.track(loader, state.on_pass if state else lambda _: None, state is not None)
+        if position is not None and state is not None:
+            state.track(position)
+        if position is not None and position.dealt is not None:
+            self._hold_for(position, position.dealt.passes.cursor, length_of(loader))
+
+    def _hold_for(self, position: Position, cursor: Cursor, batches: int) -> None:
+        """The length of a loader includes only the shares of the peers that never started."""
+        present, shares = self._share[1], self._syncs.data.shares
+
+        def further_steps() -> float:
+            items = cursor.other_items - cursor.own_items * (shares / present - 1)
+            return items / (cursor.items_per_step or math.inf)
+
+        def ends_with_epoch(scheduler: Any) -> bool:
+            lengths = epoch_lengths(position, batches, *range(present * (batches - 1), present * (batches + 1)))
+            return any(planned_length(scheduler, each) for each in lengths)
+
+        self._hold_schedulers(further_steps, ends_with_epoch)
+
+    def _hold_schedulers(self, further_steps: Callable[[], float], is_held: Callable[[Any], bool]) -> None:
+        """See `ScheduleHold`. With `max_steps`, the schedulers follow the swarm instead."""
+        if self._schedule_hold is None and self._schedule.max_steps is None:
+            optimizers = self._weights.copies.optimizers
+            self._schedule_hold = ScheduleHold(further_steps, lambda: schedulers_of(list(optimizers)), is_held)
+            self._cleanup.callback(self._schedule_hold.release)
 
     def _count(self, steps: int) -> None:
-        if self._loop_state is not None:
-            self._loop_state.after_step()
+        self._loaders.after_step()
         super()._count(steps)
+        if self._schedule_hold is not None:
+            self._schedule_hold.after_step(self.steps)
 
     def _refuse_shared_records(self, argument: str, fix: str) -> None:
         """Call it before dealing training data to the peers."""

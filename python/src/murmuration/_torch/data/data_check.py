@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .data_sketch import sketch_of, sketch_of_order
-from .sampler import ShardSampler
+from .sampler import shard_sampler_in
 from .split import inner_loader
 
 ORDER = "the order of its sampler (so the shares overlap, and miss some samples)"
@@ -14,7 +14,7 @@ class DataCheck:
     def __init__(self, data: Any, share: Any, post: Callable[[dict[str, Any]], None]) -> None:
         self._post = post
         self._sketch = sketch_of(data)
-        self._sampler = _shard_sampler_in(inner_loader(share))
+        self._sampler = shard_sampler_in(inner_loader(share))
         self._send(None)
 
     def update(self) -> None:
@@ -27,10 +27,3 @@ class DataCheck:
         if (sketch := self._sketch) is not None:
             first = {"names": ORDER, "kinds": "fixed", "fields": order}
             self._post({**sketch, **{key: [value, *sketch[key]] for key, value in first.items()}})
-
-
-def _shard_sampler_in(part: Any) -> ShardSampler | None:
-    while part is not None and not isinstance(part, ShardSampler):
-        batches = getattr(part, "batch_sampler", None)
-        part = getattr(part, "sampler", None) if batches is None else batches
-    return part

@@ -1,6 +1,5 @@
 """Lets a loop over epochs continue where an earlier process was, although it begins again at its first epoch."""
 
-import gc
 import itertools
 import math
 import weakref
@@ -10,6 +9,8 @@ from typing import Any
 from torch.utils.data import DataLoader
 
 from ..._core.share import length_of
+from ..._core.split_data import is_cycled
+from .dealt_loader import DealtLoader
 from .split import base_of, is_stream
 
 
@@ -18,14 +19,16 @@ class Position:
 
     After a restart, each completed pass yields one batch, whose step is ignored. So the code between epochs runs as it
     did before, and finds the variables that the inner loop sets. The interrupted pass yields its remaining batches.
+    Which those are follows from the account of shared data, and for a loader outside of it from the count.
     """
 
-    def __init__(self, loader: DataLoader[Any], on_pass: Callable[[bool], None]) -> None:
+    def __init__(self, loader: DataLoader[Any], on_pass: Callable[[bool], None], dealt: DealtLoader | None) -> None:
         """Tracks a loader until `release`. `on_pass` is told whether a pass that begins is a completed one."""
         self._loader = weakref.ref(base_of(loader))
         self._class = type(base_of(loader))
         self._length = length_of(loader)
         self._on_pass = on_pass
+        self.dealt = dealt
         self._passes = 0
         # The passes without a step, such as evaluations, are repeated in full.
         self._idle: set[int] = set()
@@ -48,6 +51,10 @@ class Position:
         """Whether the loop has yet to reach the pass in which the earlier process was."""
         return self._passes < self._reached
 
+    @property
+    def batches_per_step(self) -> float:
+        return self._batches_per_step
+
     def after_step(self) -> None:
         self._is_current = self._open is not None
         if self._open is None:
@@ -62,6 +69,8 @@ class Position:
         if self._steps > steps and self._batches > batches:
             ratio = (self._batches - batches) / (self._steps - steps)
             self._batches_per_step = round(ratio) if ratio > 0.75 else ratio
+        if self.dealt is not None:
+            self.dealt.passes.cursor.items_per_step = self._batches_per_step * self.dealt.items_per_batch
 
     def state_dict(self) -> dict[str, Any]:
         return {
@@ -87,9 +96,14 @@ class Position:
         passes, steps = divmod(max(0, steps), per_pass) if per_pass else (0, max(0, steps))
         self._pass, self._steps = self._target = index + passes, steps
         self._reached = min(state["pass"] + 1, self._pass + (steps > 0))
+        if self.dealt is not None:
+            items = round(steps * self._batches_per_step * self.dealt.items_per_batch)
+            self.dealt.passes.cursor.start = self._pass, items
 
     def release(self) -> None:
         self._skip = 0
+        if self.dealt is not None:
+            self.dealt.passes.is_active = False
         if (loader := self._loader()) is not None:
             loader.__class__ = self._class
 
@@ -106,13 +120,18 @@ class Position:
         vars(loader)["_iterator"] = None
         loader.__class__ = type(original.__name__, (original,), members)
 
-    def _run_pass(self, loader: DataLoader[Any], is_cycled: Callable[[], bool]) -> Iterator[Any]:
+    def _run_pass(self, loader: DataLoader[Any], iterator: Callable[[], object]) -> Iterator[Any]:
         index, (target, steps) = self._passes, self._target
         # `itertools.cycle` repeats the batches of its only pass, so that pass has to be whole.
-        if index == 0 and self._target != (0, 0) and is_cycled():
+        if index == 0 and self._target != (0, 0) and is_cycled(iterator()):
             self._pass, self._steps = target, steps = self._target = 0, 0
             self._reached = 0
         self._passes += 1
+        if self.dealt is not None:
+            self.dealt.passes.check_consumer(iterator())
+            if self.dealt.passes.is_active:
+                yield from self._run_dealt_pass(loader, self.dealt, index)
+                return
         is_completed = index < target and index not in self._idle
         skipped = round(steps * self._batches_per_step) if index == target else 0
         # A sampler skips batches without loading them.
@@ -123,9 +142,28 @@ class Position:
             return
         if skipped == 0:
             self._idle.add(index)
+        yield from self._count(index, itertools.islice(self._class.__iter__(loader), start, None))
+
+    def _run_dealt_pass(self, loader: DataLoader[Any], dealt: DealtLoader, index: int) -> Iterator[Any]:
+        passes, was_idle = dealt.passes, index in self._idle
+        batches = dealt.iterate(loader, self._class.__iter__)
+        first = list(itertools.islice(batches, 1))
+        is_completed = passes.is_replay and not was_idle
+        self._on_pass(is_completed)
+        if is_completed:
+            yield from first
+            return
+        self._idle.add(index)
+        passes.cursor.is_delivering = True
+        try:
+            yield from self._count(index, itertools.chain(first, batches))
+        finally:
+            passes.cursor.is_delivering = False
+
+    def _count(self, index: int, batches: Iterator[Any]) -> Iterator[Any]:
         self._open, self._batches = index, 0
         try:
-            for batch in itertools.islice(self._class.__iter__(loader), start, None):
+            for batch in batches:
                 self._batches += 1
                 yield batch
         finally:
@@ -137,11 +175,11 @@ class _Pass:
     """Like a loader's own iterator, it has a length."""
 
     def __init__(
-        self, loader: DataLoader[Any], run: Callable[[DataLoader[Any], Callable[[], bool]], Iterator[Any]]
+        self, loader: DataLoader[Any], run: Callable[[DataLoader[Any], Callable[[], object]], Iterator[Any]]
     ) -> None:
         # Without a cycle of references, a loop that breaks ends its pass at once.
         reference = weakref.ref(self)
-        self._batches = run(loader, lambda: _is_cycled(reference()))
+        self._batches = run(loader, reference)
         self._loader = loader
 
     def __iter__(self) -> Iterator[Any]:
@@ -166,8 +204,3 @@ class _Skipping:
 
     def __len__(self) -> int:
         return len(self._sampler)
-
-
-def _is_cycled(batches: object) -> bool:
-    """An iterator has no reference to its consumer, so this searches."""
-    return any(type(each) is itertools.cycle for each in gc.get_referrers(batches))

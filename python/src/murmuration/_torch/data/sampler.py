@@ -10,8 +10,10 @@ from typing import Any
 import torch
 from torch.utils.data import Sampler
 
+from ..._core.cursor import Cursor
 from ..._core.seeds import seed_python
 from ..._core.share import length_of
+from ..._core.split_data import Passes
 
 # A custom sampler runs this far ahead, so that switching the random state costs little.
 BLOCK_INDICES = 1024
@@ -33,17 +35,20 @@ class ShardSampler(Sampler[Any]):
         self._shard = shard
         self._peers = peers
         self._seed = seed
-        self._unit = unit
+        self.unit = unit
+        self.indices_per_batch, self.drops_last = 1, False
         self._epoch = 0
         self._inner_epoch = 0
         self._is_epoch_set = False
+        self.passes: Passes | None = None
+        """Once set, an epoch has the units that the sidecar deals, instead of the whole share."""
         self.first_indices: list[Any] | None = None
         """The beginning of the order that all peers must draw in their first epoch, once this peer has drawn it."""
 
     def __len__(self) -> int:
-        units, rest = divmod(len(self.sampler), self._unit)
+        units, rest = divmod(len(self.sampler), self.unit)
         own_units = len(range(self._shard, units, self._peers))
-        return own_units * self._unit + (rest if units % self._peers == self._shard else 0)
+        return own_units * self.unit + (rest if units % self._peers == self._shard else 0)
 
     def __iter__(self) -> Iterator[Any]:
         # The loop may still call `set_epoch` on the sampler that it created.
@@ -52,18 +57,31 @@ class ShardSampler(Sampler[Any]):
             self._epoch = inner_epoch
         self._inner_epoch, self._is_epoch_set = self._epoch, False
         self._epoch += 1
-        yield from self._share(self._epoch - 1)
+        epoch = self._epoch - 1
+        if self.passes is None:
+            yield from self._share(self._shard, self._peers, epoch)
+            return
+        units = self.passes.run(epoch, self._open, lambda: self._units(self._shard, self._peers, epoch))
+        yield from itertools.chain.from_iterable(units)
 
     def set_epoch(self, epoch: int) -> None:
         self._epoch = epoch
         self._is_epoch_set = True
 
-    def _share(self, epoch: int) -> Iterator[Any]:
-        units = length_of(self.sampler) // self._unit
+    def _open(self, share: int, epoch: int, first: int) -> Iterator[tuple[Any, ...]]:
+        assert self.passes is not None
+        return itertools.islice(self._units(share, self.passes.data.shares, epoch), first, None)
+
+    def _units(self, share: int, shares: int, epoch: int) -> Iterator[tuple[Any, ...]]:
+        return itertools.batched(self._share(share, shares, epoch), self.unit)
+
+    def _share(self, share: int, shares: int, epoch: int) -> Iterator[Any]:
+        size = self.unit
+        units = length_of(self.sampler) // size
         for position, index in enumerate(self._order(epoch)):
-            unit = position // self._unit
+            unit = position // size
             # Rotating the complete units among themselves keeps the length of each share.
-            if ((unit - epoch) % units if unit < units else unit) % self._peers == self._shard:
+            if ((unit - epoch) % units if unit < units else unit) % shares == share:
                 yield index
 
     def _order(self, epoch: int) -> Iterator[Any]:
@@ -75,31 +93,53 @@ class ShardSampler(Sampler[Any]):
 
 
 class CyclingShardSampler(ShardSampler):
-    """A `ShardSampler` that keeps the length of the sampler, less its first `skip` indices.
+    """A `ShardSampler` that keeps the length of the sampler.
 
     A trainer plans its steps before the number of peers is known. An epoch therefore makes `peers` passes over the
     sampler, and takes a different share of each.
     """
 
-    def __init__(self, sampler: Any, shard: int, peers: int, seed: int = 0, unit: int = 1, skip: int = 0) -> None:
+    def __init__(self, sampler: Any, shard: int, peers: int, seed: int = 0, unit: int = 1) -> None:
         super().__init__(sampler, shard, peers, seed, unit if len(sampler) >= unit else 1)
-        self._skip = skip
+        self.discarded = 0
+        """With `passes`, the number of indices that the trainer itself skips at the start of the next epoch."""
+        self._dealt: Iterator[Any] | None = None
 
     def __len__(self) -> int:
         return len(self.sampler)
 
     def __iter__(self) -> Iterator[Any]:
         self._epoch += 1
-        epochs, start = divmod(self._skip, max(1, len(self)))
-        start -= start % self._unit
-        passes = itertools.count((self._epoch - 1 + epochs) * self._peers)
-        yield from itertools.islice(itertools.chain.from_iterable(map(self._share, passes)), start, start + len(self))
+        if self.passes is not None:
+            yield from self._deal(self.passes.cursor)
+            return
+        units = self._cycle(self._shard, self._peers, (self._epoch - 1) * (len(self) // self.unit))
+        yield from itertools.islice(itertools.chain.from_iterable(units), len(self))
 
-    def _share(self, epoch: int) -> Iterator[Any]:
+    def _deal(self, cursor: Cursor) -> Iterator[Any]:
+        """The account has one endless epoch."""
+        discarded, self.discarded = self.discarded, 0
+        yield from itertools.islice(self._order(0), discarded)
+        if self._dealt is None or cursor.steps == 0:
+            self._dealt = None
+            cursor.end_pass(None)
+            units = cursor.draw(0, lambda share, _, first: self._cycle(share, cursor.shares, first))
+            self._dealt = itertools.chain.from_iterable(units)
+        cursor.use_drawn()
+        yield from itertools.islice(self._dealt, max(0, len(self) - discarded))
+
+    def _cycle(self, share: int, shares: int, first: int) -> Iterator[tuple[Any, ...]]:
+        """Yields the units of a share from the `first` on. Every `shares` passes have as many as the sampler."""
+        epoch, start = divmod(first, len(self) // self.unit)
+        passes = (self._units(share, shares, each) for each in itertools.count(epoch * shares))
+        return itertools.islice(itertools.chain.from_iterable(passes), start, None)
+
+    def _share(self, share: int, shares: int, epoch: int) -> Iterator[Any]:
         # An incomplete unit would shift all that follow it.
-        order = itertools.islice(self._order(epoch), len(self) - len(self) % self._unit)
-        own = (self._shard + epoch) % self._peers
-        return (index for position, index in enumerate(order) if position // self._unit % self._peers == own)
+        size = self.unit
+        order = itertools.islice(self._order(epoch), len(self) - len(self) % size)
+        own = (share + epoch) % shares
+        return (index for position, index in enumerate(order) if position // size % shares == own)
 
 
 def _shared_order(sampler: Any, seed: int, epoch: int) -> Iterator[Any]:
@@ -116,6 +156,14 @@ def _shared_order(sampler: Any, seed: int, epoch: int) -> Iterator[Any]:
         yield from sampler
     else:
         yield from _with_global_seed(sampler, number)
+
+
+def shard_sampler_in(part: Any) -> ShardSampler | None:
+    """Returns the `ShardSampler` of a loader, however deeply it is wrapped."""
+    while part is not None and not isinstance(part, ShardSampler):
+        batches = getattr(part, "batch_sampler", None)
+        part = getattr(part, "sampler", None) if batches is None else batches
+    return part
 
 
 def is_builtin(sampler: object) -> bool:

@@ -9,15 +9,17 @@ from torch import nn
 from torch.optim import Optimizer
 from torch.utils.data import DataLoader
 
+from ..._core.cursor import Cursor
 from ..._core.errors import MurmurationError, unsplit_error
 from ..._core.evaluation import with_direction
 from ..._core.membership import Summary
 from ..._core.share import length_of
 from ..._core.state_file import planning
 from ..._core.strategy import refuse_rival
-from ..data.split import cycle_loader, is_splittable, is_stream, split_loader, split_stream
+from ..data.split import is_splittable, is_stream, split_loader
 from ..join import join
 from ..swarm import Swarm
+from .trainer_data import Place, cycle, stream
 
 
 class JoiningCallback:
@@ -66,18 +68,21 @@ class JoiningCallback:
             self.swarm._refuse_shared_records("split", "pass split=False")
         return self.swarm
 
-    def _split_loader(self, loader: Any, swarm: Swarm, seed: int, skipped_batches: int, stream_unit: int = 1) -> None:
+    def _split_loader(self, loader: Any, swarm: Swarm, seed: int, place: Place, stream_unit: int = 1) -> Cursor | None:
+        """Returns the loader's cursor, if it follows the account of shared data."""
         # The batches of a private loader must not follow from a seed.
         if self._split is False or swarm._privacy.is_active:
-            return
+            return None
         is_supported = isinstance(loader, DataLoader) and is_splittable(loader)
+        swarm._syncs.data.skips_epochs = True
         if is_supported and not is_stream(loader) and length_of(loader) > 0:
             swarm._record(loader)
-            cycle_loader(loader, *swarm._deal_data(), seed, skipped_batches)
-        elif is_supported and is_stream(loader) and self._split:
-            split_stream(loader, *swarm._deal_data(), stream_unit)
-        elif is_supported and self._split:
+            return cycle(loader, swarm, seed, place)
+        if is_supported and is_stream(loader) and (self._split or swarm.peers == 1):
+            return stream(loader, swarm, place, stream_unit)
+        if is_supported and self._split:
             split_loader(loader, *swarm._deal_data(), seed)
         elif swarm.peers > 1:
             with swarm._requesting():
                 raise unsplit_error(is_splittable=is_supported)
+        return None

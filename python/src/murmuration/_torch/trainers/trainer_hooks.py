@@ -63,8 +63,8 @@ def leave_on_exception(trainer: Any, swarm: Swarm) -> None:
         wrap(callback, "on_train_begin", swarm, guard)
 
 
-def lift_limits(trainer: Any, swarm: Swarm, variables: Mapping[str, Any]) -> None:
-    """Lets a fast peer train until the swarm is done, while `trainer.state` keeps the limits that the user has set.
+def lift_limits(trainer: Any, swarm: Swarm, variables: Mapping[str, Any], is_lifted: Callable[[], bool]) -> None:
+    """Lets a peer train past its last epoch and step while `is_lifted`, until the callback ends the run.
 
     Args:
         variables: Those of the Trainer's loop, which has fixed its epochs before it calls any callback.
@@ -76,14 +76,14 @@ def lift_limits(trainer: Any, swarm: Swarm, variables: Mapping[str, Any]) -> Non
 
     def finalize(method: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
         for epoch in itertools.count(first_extra_epoch):
-            if trainer.control.should_training_stop or swarm.done:
+            if trainer.control.should_training_stop or swarm.done or not is_lifted():
                 break
             trainer.control = trainer.callback_handler.on_epoch_begin(trainer.args, trainer.state, trainer.control)
             trainer._run_epoch(epoch=epoch, **arguments)
         return method(*args, **kwargs)
 
     def on_step_end(method: Callable[..., Any], args: Any, state: Any, control: Any, **kwargs: Any) -> Any:
-        return method(args, _with_max_steps(state, math.inf), control, **kwargs)
+        return method(args, _with_max_steps(state, math.inf) if is_lifted() else state, control, **kwargs)
 
     wrap(trainer, "_finalize_training", swarm, finalize)
     for callback in trainer.callback_handler.callbacks:

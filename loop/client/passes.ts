@@ -1,0 +1,115 @@
+import { DataCursor, type Draw } from '../../peer/data/data-cursor.ts';
+import type { DataReport, Deal } from '../../peer/data/lanes.ts';
+import { type DataSetId, MAX_DATA_SETS } from '../../protocols/status/data-ledger.ts';
+
+/** The data that a loop has split. It follows the sidecar's deals, and reports what the loop's steps have used. */
+export class SplitData {
+  deal: Deal;
+  /** Whether the loop ends by its steps. Otherwise it counts epochs, and passes through those that are complete. */
+  readonly skipsEpochs: boolean;
+  /** The data that the loop is iterating over. */
+  readonly open = new Set<Passes>();
+  /** The data that the loop has trained on, with the latest last. */
+  #trained: Passes[] = [];
+  readonly #ordinals = new Map<number, number>();
+
+  constructor(deal: Deal, skipsEpochs: boolean) {
+    this.deal = deal;
+    this.skipsEpochs = skipsEpochs;
+  }
+
+  /** @param size The number of items, or 0 for a stream. */
+  add(size: number): Passes {
+    const ordinal = this.#ordinals.get(size) ?? 0;
+    this.#ordinals.set(size, ordinal + 1);
+    return new Passes(this, { size, ordinal });
+  }
+
+  afterStep(): void {
+    for (const passes of this.open) {
+      passes.afterStep();
+      if (this.#trained.at(-1) !== passes)
+        this.#trained = [...this.#trained.filter((each) => each !== passes), passes].slice(-MAX_DATA_SETS);
+    }
+  }
+
+  /** Call right after a step, when no item awaits one. */
+  report(): DataReport {
+    return { sets: this.#trained.flatMap((passes) => passes.report()), busy: this.deal.lanes };
+  }
+}
+
+/** The passes of a loop over one data set. */
+export class Passes {
+  readonly cursor: DataCursor;
+  readonly #data: SplitData;
+  #followed: Deal | null = null;
+  #epoch = 0;
+  /** The lanes at the latest draw of the latest pass. A loop that breaks out of a pass gives up the rest of those. */
+  #seen: readonly Draw[] = [];
+  #taken = 0;
+  #steps = 0;
+
+  constructor(data: SplitData, set: DataSetId) {
+    this.#data = data;
+    this.cursor = new DataCursor(set);
+  }
+
+  /** The lanes that the peer holds now. */
+  get lanes(): readonly number[] {
+    return this.#data.deal.lanes;
+  }
+
+  get shares(): number {
+    return this.#data.deal.shares;
+  }
+
+  /** Yields the items of the next pass. An item that is not taken counts as past the end of its share. */
+  *next(): Generator<Draw> {
+    const { cursor } = this;
+    for (const draw of this.#seen) cursor.endEpoch(draw, this.#epoch - 1);
+    this.#data.open.add(this);
+    try {
+      const taken = this.#taken;
+      yield* this.#epochOf(this.#nextEpoch());
+      // The previous process may have stopped at the very end of an epoch.
+      if (this.#taken === taken && this.#data.skipsEpochs) yield* this.#epochOf(this.#nextEpoch());
+    } finally {
+      this.#data.open.delete(this);
+    }
+  }
+
+  take(draw: Draw): void {
+    this.cursor.take(draw);
+    this.#taken++;
+  }
+
+  afterStep(): void {
+    this.#steps++;
+  }
+
+  report(): DataReport['sets'] {
+    return this.cursor.report(this.#taken / this.#steps).sets;
+  }
+
+  #nextEpoch(): number {
+    if (this.#data.skipsEpochs) this.#epoch = Math.max(this.#epoch, this.#peek().epoch);
+    return this.#epoch++;
+  }
+
+  *#epochOf(epoch: number): Generator<Draw> {
+    for (let draw = this.#peek(); draw.epoch <= epoch; draw = this.#peek()) {
+      const { index } = draw;
+      this.#seen = this.cursor.held;
+      yield draw;
+      if (draw.index === index) this.cursor.endEpoch(draw);
+    }
+  }
+
+  #peek(): Draw {
+    const { deal } = this.#data;
+    if (deal !== this.#followed) this.cursor.follow(deal);
+    this.#followed = deal;
+    return this.cursor.peek();
+  }
+}
