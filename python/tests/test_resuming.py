@@ -131,6 +131,24 @@ def test_completed_epochs_yield_one_batch_and_an_early_end_is_refused(tmp_path):
     swarm.leave()
 
 
+class WithObject(torch.optim.SGD):
+    def step(self):
+        self.state[self.param_groups[0]["params"][0]]["projector"] = object()
+        super().step()
+
+
+def test_an_optimizer_whose_state_cannot_be_saved_resumes_only_from_the_scripts_checkpoint(tmp_path):
+    model = mlp()
+    optimizer = WithObject(model.parameters(), 0.01)
+    swarm = murmuration.join(model, optimizer, state=tmp_path)
+    train(model, optimizer, 5)
+    swarm._flush()
+    swarm.leave()
+    with pytest.raises(MurmurationError, match=r"lacks the state of WithObject.*pass its step"):
+        murmuration.join(model, WithObject(model.parameters(), 0.01), state=tmp_path)
+    murmuration.join(model, WithObject(model.parameters(), 0.01), state=tmp_path, step=5).leave()
+
+
 def test_a_plateau_scheduler_keeps_its_rate(tmp_path):
     for _ in range(2):
         model = mlp()

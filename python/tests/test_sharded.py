@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import os
 import random
+import shutil
 
 import pytest
 import torch
@@ -17,10 +18,11 @@ from torch.distributed.tensor.parallel import ColwiseParallel, RowwiseParallel, 
 
 import murmuration
 from murmuration._torch.group import Group
+from murmuration._torch.model_tensor import local
 from murmuration._torch.sharding import shards
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
-from support import assert_agree, assert_same_bits, free_port, in_process, places, streamed
+from support import ROOT, assert_agree, assert_same_bits, free_port, in_process, places, streamed
 
 SYMBOLS, WIDTH = 13, 16
 STEPS = 30
@@ -285,3 +287,46 @@ def test_a_dead_rank_ends_its_site_which_resumes_with_another_number_of_ranks(tm
         ((steps, scale),) = set(results())
     assert 0 < steps <= 20
     assert scale != pytest.approx(0.1)
+
+
+def resume_adam(state, kind):
+    """Returns this rank's sum of the second moments after `join` and after three steps, or the refusal."""
+    from torch.distributed.optim import ZeroRedundancyOptimizer
+
+    model = sharded(Tiny(), "fsdp") if kind == "fsdp" else Tiny()
+    trained = [each for each in model.parameters() if each.requires_grad]
+    optimizer = torch.optim.Adam(trained) if kind == "fsdp" else ZeroRedundancyOptimizer(trained, torch.optim.Adam)
+
+    def moments():
+        return sum(
+            float(local(each["exp_avg_sq"]).sum()) for each in getattr(optimizer, "optim", optimizer).state.values()
+        )
+
+    try:
+        swarm = murmuration.join(model, optimizer, state=state)
+    except murmuration.MurmurationError as error:
+        return str(error)
+    first = moments()
+    for _ in range(3):
+        model(torch.arange(SYMBOLS)).backward()
+        optimizer.step()
+        optimizer.zero_grad()
+    swarm._flush()
+    swarm.leave()
+    return first, moments()
+
+
+def resume_both_twice(folder):
+    runs = [[resume_adam(folder / kind, kind) for _ in range(2)] for kind in ("fsdp", "zero")]
+    if dist.get_rank() == 0:
+        shutil.copy(ROOT / "test/released/own-loop-state-2/optimizers.zip", folder / "fsdp")
+    assert resume_adam(folder / "fsdp", "fsdp")[0] == pytest.approx([0.055008, 8.2296e-05][dist.get_rank()], rel=1e-4)
+    return runs
+
+
+def test_each_rank_resumes_with_its_part_of_the_optimizer_state(tmp_path):
+    with site(2, tmp_path, resume_both_twice, tmp_path) as results:
+        for (fresh, saved), (restored, _) in itertools.chain(*results()):
+            assert restored == saved > fresh == 0
+    with site(1, tmp_path, resume_adam, tmp_path / "fsdp", "fsdp") as results:
+        assert "the optimizer state of 2 ranks, but this peer has 1" in results()[0]

@@ -1,5 +1,7 @@
 """Optimizers that keep their own copy of the weights do not undo the training of other peers."""
 
+import shutil
+
 import pytest
 import torch
 from schedulefree import AdamWScheduleFree, ScheduleFreeWrapper
@@ -7,7 +9,19 @@ from schedulefree import AdamWScheduleFree, ScheduleFreeWrapper
 import murmuration
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weight_copies import WeightCopies
-from support import ANY_PORT, assert_same_bits, finish_all, in_threads, join_all, loss_of, mlp, sgd, state_of, train
+from support import (
+    ANY_PORT,
+    ROOT,
+    assert_same_bits,
+    finish_all,
+    in_threads,
+    join_all,
+    loss_of,
+    mlp,
+    sgd,
+    state_of,
+    train,
+)
 
 
 class MasterList(torch.optim.Optimizer):
@@ -101,6 +115,50 @@ def test_an_idle_optimizer_keeps_what_each_sync_brings(kind):
             model.load_state_dict(mlp(seed).state_dict())
         train(model, optimizer, 2)
         torch.testing.assert_close(model.state_dict(), mlp(seed).state_dict())
+
+
+def in_lookahead(parameters, lr):
+    import pytorch_optimizer
+
+    return pytorch_optimizer.Lookahead(torch.optim.Adam(parameters, lr), k=3)
+
+
+@pytest.mark.parametrize("kind", [MasterList, DualAveraging, schedule_free, in_lookahead])
+def test_an_optimizer_with_a_copy_resumes_with_its_state_at_later_weights(kind, tmp_path):
+    def resumed():
+        model = mlp()
+        optimizer = kind(model.parameters(), lr=0.01)
+        return model, optimizer, murmuration.join(model, optimizer, state=tmp_path)
+
+    model, optimizer, swarm = resumed()
+    train(model, optimizer, 10)
+    swarm._save_state(swarm._state_files)
+    earlier = (tmp_path / "loop.pt").read_bytes()
+    # The swarm moves the weights, and so the copy, after the optimizer has been saved.
+    with swarm._weights.copies.following():
+        for each in model.parameters():
+            each.data += 0.01
+    swarm._count(1)
+    swarm._flush()
+    swarm.leave()
+    (tmp_path / "loop.pt").write_bytes(earlier)
+    restarted, own_optimizer, swarm = resumed()
+    swarm.leave()
+    with swarm._weights.copies.following():
+        restarted.load_state_dict(model.state_dict())
+    train(model, optimizer, 5)
+    train(restarted, own_optimizer, 5)
+    torch.testing.assert_close(restarted.state_dict(), model.state_dict())
+
+
+def test_the_released_file_has_a_copy_as_its_difference_from_the_weights(tmp_path):
+    model = mlp()
+    with murmuration.join(model, state=tmp_path):
+        train(model, sgd(model), 5)
+    shutil.copy(ROOT / "test/released/own-loop-state-2/loop.pt", tmp_path)
+    optimizer = schedule_free(model.parameters(), 0.01)
+    murmuration.join(model, optimizer, state=tmp_path, step=5).leave()
+    assert (optimizer.state[model[0].weight]["z"] - model[0].weight).norm().item() == pytest.approx(0.2957, abs=1e-4)
 
 
 def trained_swarm():

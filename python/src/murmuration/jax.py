@@ -2,9 +2,10 @@
 
 swarm = murmuration.jax.join(params)
 params = swarm.params
+opt_state = swarm.restore(optimizer.init(params))
 for batch in swarm.split(batches):
     params, opt_state = train_step(params, opt_state, batch)
-    params = swarm.step(params)
+    params = swarm.step(params, opt_state)
 swarm.finish()
 params = swarm.params
 """
@@ -25,6 +26,7 @@ import numpy as np
 from ._arrays import model_file
 from ._arrays.backend import Naming, Role, Shape
 from ._arrays.jax_backend import JaxBackend, require_supported
+from ._arrays.jax_opt_state import OptState
 from ._arrays.layout import Layout
 from ._arrays.swarm import ArraySwarm
 from ._core.arguments import JoinOptions, checked
@@ -88,6 +90,10 @@ class Swarm[Params](ArraySwarm):
     def __init__(self, tree: _Tree, layout: Layout | None, options: Mapping[str, Any]) -> None:
         self._tree = tree
         super().__init__(JaxBackend(), tree, layout, options)
+        self._opt_state = OptState(lambda: self.steps)
+        if self._state is not None:
+            with self._requesting():
+                self._state_files.append(self._opt_state.open(self._state, bool(options.get("step"))))
 
     @property
     def params(self) -> Params:
@@ -111,12 +117,26 @@ class Swarm[Params](ArraySwarm):
     def ema(self, ema: Any) -> None:
         self._tree.trees[_EMA] = ema
 
-    def step(self, params: Params, *, learning_rate: SupportsFloat | None = None) -> Params:
+    def restore[State](self, opt_state: State) -> State:
+        """Returns the optimizer state to begin with: that of the checkpoint in `state`, or else the given one.
+
+        A loop that resumes without calling it raises `STATE_UNUSABLE`, unless it has passed `step` to `join`.
+
+        Args:
+            opt_state: Any pytree with the structure that `step` will get, such as `(optimizer.init(params), ema)`.
+                Pass None if the loop has no such state, or restores it itself.
+        """
+        return self._opt_state.restore(opt_state)
+
+    def step(self, params: Params, opt_state: Any = None, *, learning_rate: SupportsFloat | None = None) -> Params:
         """Takes the weights after an optimizer step, and returns those to go on with. Call it outside of `jax.jit`.
 
         Args:
+            opt_state: The optimizer state after that step, which a `state` folder keeps for `restore`.
             learning_rate: The rate of that step. Pass it if it rises abruptly, or the steps may be discarded as bad.
         """
+        with self._requesting():
+            self._opt_state.after_step(opt_state)
         self.params, self._tree.rate = params, learning_rate
         self._step()
         return self.params

@@ -147,7 +147,7 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         has_later_fit = bool(state) and os.path.exists(os.path.join(state, f"fit-{self._finished_fits + 2}"))
         optimizer, own_count = KerasOptimizerState(self.model), count_of(self._optimizer)
         with planning(self.params["epochs"] * (per_epoch or 0) // self._accumulation, has_later_fit):
-            swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model], optimizer=optimizer)
+            swarm = ArraySwarm(self._backend, variables, self._layout, options, held=[self.model], saved=[optimizer])
         self._hook = GradientHook(self.model, variables, swarm)
         swarm._correction_hint = "pass the gradients to Keras's own apply method of model.optimizer"
         if fit is not None:

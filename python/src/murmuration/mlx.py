@@ -12,16 +12,17 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Unpack
 
 import mlx.core as mx
 from mlx import nn, optimizers
-from mlx.utils import tree_flatten, tree_map, tree_map_with_path
+from mlx.utils import tree_flatten, tree_map_with_path
 
 from ._arrays import model_file
-from ._arrays.backend import Naming, Role, Shape
+from ._arrays.backend import LoopArrays, Naming, Role, Shape
 from ._arrays.layout import Layout, laid_out
+from ._arrays.mlx_average import STATISTICS, MlxAverage
 from ._arrays.mlx_backend import MlxBackend
 from ._arrays.mlx_optimizer import MlxOptimizerState
 from ._arrays.mlx_quantized import describe_quantized, is_quantized, shape_of
@@ -55,7 +56,8 @@ def join(
         optimizer: Its momentum is cleared after a bad step. A `state` folder keeps its state.
         scheduler: A schedule, such as `cosine_decay(...)`, that sets the learning rate from `Swarm.progress`. With
             `max_steps`, the optimizer's own schedule is the default.
-        ema: A second model that holds a moving average of the weights, and then ends equal on all peers.
+        ema: A second model that holds a moving average of the weights, and then ends equal on all peers. A
+            `state` folder keeps it.
         layout: Renames and transposes the tensors further, if the other peers' model is built differently.
         **options: The options of `murmuration.join`.
     """
@@ -63,10 +65,11 @@ def join(
         raise TypeError("model and ema must be instances of mlx.nn.Module")
     if not isinstance(optimizer, optimizers.Optimizer):
         raise TypeError(f"optimizer must be an mlx.optimizers.Optimizer, but got {type(optimizer).__name__}")
-    before = None if ema is None else model.trainable_parameters()
-    swarm = Swarm(_Module(model, optimizer, ema), MlxOptimizerState(model, optimizer), scheduler, layout, options)
-    if ema is not None:
-        ema.update(tree_map(lambda old, new, mean: mean - old + new, before, model.parameters(), ema.parameters()))
+    averages = [] if ema is None else [MlxAverage(model, ema)]
+    saved: list[LoopArrays] = [MlxOptimizerState(model, optimizer), *averages]
+    swarm = Swarm(_Module(model, optimizer, ema), saved, scheduler, layout, options)
+    for each in averages:
+        each.after_join()
     return swarm
 
 
@@ -81,12 +84,12 @@ class Swarm(ArraySwarm):
     def __init__(
         self,
         module: _Module,
-        state: MlxOptimizerState,
+        saved: Sequence[LoopArrays],
         scheduler: Callable[[Any], Any] | None,
         layout: Layout | None,
         options: Mapping[str, Any],
     ) -> None:
-        super().__init__(MlxBackend(), module, layout, options, [module.model], module.quantized(layout), state)
+        super().__init__(MlxBackend(), module, layout, options, [module.model], module.quantized(layout), saved)
         self._schedules: list[tuple[optimizers.Optimizer, Callable[[Any], Any]]] = []
         for each in module.optimizers if scheduler is not None or self._schedule.max_steps is not None else ():
             # The optimizer would evaluate its schedule at this peer's own step.
@@ -190,7 +193,7 @@ class _Module:
         path, _, leaf = key.rpartition(".")
         if leaf in ("scales", "biases") and is_quantized(self._layers.get(path)):
             return "packed"
-        return "buffer" if key.endswith(("running_mean", "running_var")) else "frozen"
+        return "buffer" if key.endswith(STATISTICS) else "frozen"
 
 
 def _floats(tree: Any) -> dict[str, Any]:

@@ -1,6 +1,7 @@
 """What is particular to JAX. test_contract.py has what all clients promise."""
 
 import functools
+import shutil
 import time
 import tracemalloc
 import typing
@@ -14,7 +15,7 @@ import torch
 from flax import nnx
 
 import murmuration
-from support import assert_agree, in_threads, places, streamed
+from support import ROOT, assert_agree, in_threads, places, streamed
 
 pytestmark = pytest.mark.own_process
 
@@ -264,8 +265,47 @@ def test_a_state_folder_restores_the_buffers(broadcast_buffers, tmp_path):
     for _ in range(2):
         params = {"w": jnp.ones(3), "state": {"count": jnp.array(0), "sum": jnp.zeros((2, 3))}}
         swarm = murmuration.jax.join(params, buffers="state.*", state=tmp_path, broadcast_buffers=broadcast_buffers)
+        swarm.restore(None)
         for _ in range(5):
             state = jax.tree.map(lambda each: each + 1, swarm.params["state"])
             swarm.step({"w": 0.99 * swarm.params["w"], "state": state})
         swarm.leave()
     assert swarm.params["state"]["count"] == swarm.params["state"]["sum"].min() == 10
+
+
+def adam_run(folder, steps, rate=0.01, restores=True, passes=True):
+    """Returns the loop's state before its first step and after its last."""
+    swarm = murmuration.jax.join({"w": jnp.ones(3)}, state=folder)
+    optimizer = optax.inject_hyperparams(optax.adam, "mu_dtype")(rate, mu_dtype=jnp.bfloat16)
+    fresh = optimizer.init(swarm.params), jax.random.key(2**31 - 1)
+    first = state = swarm.restore(fresh) if restores else fresh
+    for _ in range(steps):
+        updates, inner = optimizer.update(swarm.params, state[0])
+        state = inner, jax.random.split(state[1])[0]
+        swarm.step(optax.apply_updates(swarm.params, updates), state if passes else None)
+    swarm._flush()
+    swarm.leave()
+    return first, state
+
+
+def test_a_state_folder_restores_the_optimizer_state_at_the_scripts_rate(tmp_path):
+    _, (last, last_key) = adam_run(tmp_path, 5)
+    with pytest.raises(murmuration.MurmurationError, match=r"has not restored; call opt_state = swarm\.restore"):
+        adam_run(tmp_path, 1, restores=False)
+    with pytest.raises(murmuration.MurmurationError, match=r"call swarm\.step\(params, opt_state\)"):
+        adam_run(tmp_path, 1, passes=False)
+    (first, key), _ = adam_run(tmp_path, 1, rate=0.02)
+    assert_equal_trees(first.inner_state, last.inner_state)
+    assert first.inner_state[0].mu["w"].dtype == jnp.bfloat16
+    assert key == last_key
+    assert first.hyperparams["learning_rate"] == pytest.approx(0.02)
+
+
+def test_the_released_optimizer_state_is_restored_and_its_counts_move_to_the_weights(tmp_path):
+    adam_run(tmp_path, 8, restores=False, passes=False)
+    with pytest.raises(murmuration.MurmurationError, match=r"or swarm\.restore\(None\)"):
+        adam_run(tmp_path, 1, restores=False, passes=False)
+    shutil.copy(ROOT / "test/released/own-loop-opt-state-1/opt_state.npz", tmp_path)
+    (first, _), _ = adam_run(tmp_path, 0)
+    assert first.count == first.inner_state[0].count == 8
+    assert first.inner_state[0].nu["w"].tolist() == pytest.approx([0.0048] * 3, abs=1e-4)

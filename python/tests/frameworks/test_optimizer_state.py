@@ -56,12 +56,24 @@ def test_the_released_file_is_restored_and_its_count_moves_to_the_weights(tmp_pa
     assert model.layers[1].running_var.tolist() == pytest.approx([0.6143, 0.7117], abs=1e-4)
 
 
-def keras_fit(folder, epochs, rate, interrupts=False, data=X):
+def test_mlx_resumes_its_moving_average(tmp_path):
+    averages = []
+    for _ in range(2):
+        model, ema = nn.Linear(2, 2), nn.Linear(2, 2)
+        swarm = murmuration.mlx.join(model, optimizers.SGD(0.01), ema=ema, state=tmp_path)
+        averages.append(ema.weight.tolist())
+        model.weight, ema.weight = model.weight * 0.99, mx.ones((2, 2))
+        swarm.step()
+        swarm.leave()
+    assert averages[1] == [[1, 1], [1, 1]]
+
+
+def keras_fit(folder, epochs, rate, interrupts=False, data=X, kind="Adam"):
     """Returns the optimizer's variables before the first step and after the last."""
     import keras
 
     model = keras.Sequential([keras.Input([2]), keras.layers.Dense(2), keras.layers.BatchNormalization()])
-    model.compile(keras.optimizers.LossScaleOptimizer(keras.optimizers.Adam(rate)), "mse")
+    model.compile(keras.optimizers.LossScaleOptimizer(getattr(keras.optimizers, kind)(rate)), "mse")
     callback, states = murmuration.keras.SwarmCallback(state=folder), []
 
     def record(*_, **__):
@@ -95,6 +107,13 @@ def test_keras_resumes_its_optimizer_at_the_scripts_rate(tmp_path):
     assert keras_fit(tmp_path, 2, 0.02)[0] == last
     with pytest.raises(murmuration.MurmurationError, match="it had 32 samples, and this data has 30"):
         keras_fit(tmp_path, 3, 0.02, data=X[:30])
+
+
+def test_keras_resumes_a_schedule_free_optimizer(tmp_path):
+    _, last = keras_fit(tmp_path, 1, 0.01, kind="ScheduleFreeAdamW")
+    first, _ = keras_fit(tmp_path, 2, 0.01, kind="ScheduleFreeAdamW")
+    for restored, saved in zip(first, last, strict=True):
+        np.testing.assert_allclose(restored, saved, atol=1e-3)
 
 
 def test_keras_may_exit_in_a_step_that_has_donated_its_arrays(tmp_path):

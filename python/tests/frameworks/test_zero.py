@@ -54,6 +54,32 @@ def test_sites_of_fsdp2_and_zero_3_and_a_plain_peer_end_with_one_model(tmp_path)
     assert max(losses) < 0.5
 
 
+def resume_with_zero(folder):
+    """Returns this rank's sums of the second moments after `join` and after three steps, for two runs of each stage."""
+    deepspeed, sums = import_deepspeed(), []
+    for stage in 2, 2, 3, 3:
+        model = Tiny()
+        adam = torch.optim.AdamW([each for each in model.parameters() if each.requires_grad])
+        config = {"train_micro_batch_size_per_gpu": 32, "zero_optimization": {"stage": stage}}
+        engine, *_ = deepspeed.initialize(model=model, optimizer=adam, config=config)
+        swarm = murmuration.join(engine, state=folder / str(stage))
+        for steps in 0, 3:
+            for _ in range(steps):
+                engine.backward(engine(torch.randint(SYMBOLS, (32,))))
+                engine.step()
+            sums.append(sum(float(each["exp_avg_sq"].sum()) for each in adam.state.values()))
+        swarm._flush()
+        swarm.leave()
+    return sums
+
+
+def test_each_rank_resumes_with_its_partition_of_the_optimizer_state(tmp_path):
+    with site(2, tmp_path, resume_with_zero, tmp_path) as results:
+        for sums in results():
+            assert sums[2] == sums[1] > sums[0] == 0
+            assert sums[6] == sums[5] > sums[4] == 0
+
+
 def test_zero_1_and_2_sync_their_master_weights(tmp_path):
     first, second = places(2)
     with (

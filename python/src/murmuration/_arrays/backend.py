@@ -65,7 +65,12 @@ class Naming:
     """For a mean or variance that the peers pool when they start, its `layer`, `moment` and `samples`."""
 
 
-class OptimizerState(Protocol):
+class LoopArrays(Protocol):
+    """An optimizer's state or a moving average, for a checkpoint."""
+
+    prefix: str
+    """Begins the names of its arrays in the file."""
+
     def build(self) -> None:
         """Creates the arrays that the optimizer would create in its first step."""
 

@@ -7,7 +7,9 @@ import mlx.core as mx
 
 
 class MlxOptimizerState:
-    """Implements `OptimizerState`."""
+    """Implements `LoopArrays`."""
+
+    prefix = "optimizer:"
 
     def __init__(self, model: Any, optimizer: Any) -> None:
         self._model, self._optimizer = model, optimizer

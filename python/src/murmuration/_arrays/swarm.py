@@ -11,7 +11,7 @@ from .._core.membership import Membership
 from .._core.seeds import own_seed, seed_python
 from .._core.share import Splitter, sample_count
 from . import model_file
-from .backend import Backend, Model, OptimizerState
+from .backend import Backend, LoopArrays, Model
 from .buffer_file import BufferFile
 from .layout import Layout
 from .split import split
@@ -42,7 +42,7 @@ class ArraySwarm(Membership):
         given: Mapping[str, Any],
         held: Iterable[object] = (),
         quantized: Sequence[dict[str, Any]] = (),
-        optimizer: OptimizerState | None = None,
+        saved: Sequence[LoopArrays] = (),
     ) -> None:
         """An earlier peer of this process leaves if it has any of the objects in `held`."""
         require_known(given)
@@ -57,7 +57,7 @@ class ArraySwarm(Membership):
         self._join(held, options, has_buffers)
         if self._state is not None:
             with self._requesting():
-                buffers = BufferFile(self._state, backend, self._weights, optimizer, lambda: self.steps)
+                buffers = BufferFile(self._state, backend, self._weights, saved, lambda: self.steps)
                 self._state_files.append(buffers.file)
                 self._open_data_record(self._state, options)
         self._correction_hint = "add gradients = swarm.correct(gradients) before the optimizer's update"

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import torch
 import torch.distributed as dist
 from torch import Tensor
 
@@ -115,6 +116,17 @@ class Group:
 
     def receive(self, values: Tensor, rank: int) -> None:
         dist.recv(values, self._ranks[rank], group=self._group_for(values))
+
+    def pass_bytes(self, content: bytes, source: int, target: int) -> bytes:
+        """Returns the content of rank `source` on rank `target`. Other ranks take no part."""
+        if source == target or self.rank not in (source, target):
+            return content
+        size = torch.tensor(len(content), device="cpu")
+        move, other = (self.send, target) if self.rank == source else (self.receive, source)
+        move(size, other)
+        buffer = bytearray(content if self.rank == source else int(size))
+        move(torch.frombuffer(buffer, dtype=torch.uint8), other)
+        return bytes(buffer)
 
     def broadcast(self, tensors: Sequence[ModelTensor]) -> None:
         """Gives every rank the tensors of rank 0."""

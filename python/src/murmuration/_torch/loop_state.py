@@ -15,13 +15,17 @@ from .._core.errors import MurmurationError
 from .._core.state_file import StateFile
 from .data.position import Position
 from .group import Group
-from .optimizer_state import OptimizerState, restore_scheduler, scheduler_state
+from .optimizer_state import OptimizerState, layout_of, unsaved_error
+from .plain_values import is_finite
+from .scheduler_state import restore_scheduler, scheduler_state
 from .schedulers import schedulers_of
+from .sharding.optimizer_file import OptimizerFile, is_spread
 from .tracked_model import TrackedModel
 from .weight_copies import WeightCopies
 
 FILE = "loop.pt"
-VERSION = 1
+# Since version 2, an optimizer's copies of the weights are saved as their differences from the weights.
+VERSION = 2
 
 
 class LoopState:
@@ -45,6 +49,8 @@ class LoopState:
         self._resumes_epochs = not has_own_checkpoint
         self._saved: dict[str, Any] = group.lead(lambda: self.file.load(_read) or {})
         self._first_progress = progress()
+        self._needs_optimizers = not has_own_checkpoint
+        self.spread = OptimizerFile(state, group, lambda: list(filter(is_spread, self._optimizers)))
         self._optimizers: weakref.WeakKeyDictionary[Optimizer, OptimizerState] = weakref.WeakKeyDictionary()
         self._schedulers: list[Any] | None = None
         self._positions: list[Position] = []
@@ -111,11 +117,19 @@ class LoopState:
 
     def _adopt(self, optimizer: Optimizer) -> None:
         state = self._optimizers[optimizer] = OptimizerState(optimizer)
+        if is_spread(optimizer):
+            self.spread.restore(optimizer, self._needs_optimizers)
+            return
         candidates = self._saved.get("optimizers", [])
-        for index, saved in enumerate(candidates):
-            if state.load_state_dict(optimizer, saved):
-                del candidates[index]
-                return
+        index = next((at for at, each in enumerate(candidates) if each["layout"] == layout_of(optimizer)), None)
+        if index is None:
+            return
+        if (saved := candidates.pop(index))["state"] is None:
+            if self._needs_optimizers:
+                raise unsaved_error(self.file.path, optimizer)
+        elif is_finite(saved):
+            with self._copies.restoring(optimizer, saved.get("copies", {})):
+                state.load_state_dict(optimizer, saved)
 
     def _restore_tensors(self) -> None:
         self._has_replayed = False
@@ -125,23 +139,26 @@ class LoopState:
                 tensor.copy_(saved[name])
 
     def _write(self, file: BinaryIO) -> None:
-        # An optimizer's copy of the weights would undo all that the swarm has learned since the copy was saved.
-        has_own_state = not self._model.is_sharded and not self._copies.exist
-        states = [state.state_dict(each) for each, state in self._optimizers.items()] if has_own_state else []
-        content = {
+        content: dict[str, Any] = {
             "version": VERSION,
             "progress": self._progress(),
             "tensors": self._model.state_tensors(only_changed=True),
-            "optimizers": [each for each in states if each is not None],
             "schedulers": [scheduler_state(each) for each in self._schedulers or []],
             "positions": [each.state_dict() for each in self._positions],
         }
-        torch.save(content, file)
+        # An optimizer's copy of the weights would undo all that the swarm has learned since the copy was saved.
+        with self._copies.following():
+            content["optimizers"] = [
+                {**state.state_dict(each), "copies": self._copies.paths_in(each)}
+                for each, state in self._optimizers.items()
+                if not is_spread(each)
+            ]
+            torch.save(content, file)
 
 
 def _read(path: Path) -> dict[str, Any]:
     content: dict[str, Any] = torch.load(path, map_location="cpu", weights_only=True)
-    if content["version"] != VERSION:
+    if content["version"] not in range(1, VERSION + 1):
         raise ValueError(content["version"])
     return content
 

@@ -160,6 +160,11 @@ class Swarm(Membership):
         if self._loop_state is not None:
             self._loop_state.after_step()
         super()._count(steps)
+        if self._loop_state is not None:
+            with deferred_interrupt(), self._requesting():
+                problem = self._loop_state.spread.after_step()
+            if problem is not None:
+                self._warn("STATE_UNUSABLE", problem)
 
     def _refuse_shared_records(self, argument: str, fix: str) -> None:
         """Call it before dealing training data to the peers."""

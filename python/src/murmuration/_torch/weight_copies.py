@@ -54,16 +54,27 @@ class WeightCopies:
         """All optimizers that have updated the model and still exist."""
         return list(self._searches)
 
-    @property
-    def exist(self) -> bool:
-        return bool(self._pairs())
-
     def watch(self, optimizer: Optimizer) -> None:
         if optimizer not in self._searches:
             self._searches[optimizer] = _Search()
 
     def following(self) -> contextlib.AbstractContextManager[None]:
         return following(self._pairs())
+
+    def paths_in(self, optimizer: Optimizer) -> dict[Path, bool]:
+        """Returns for each group of an optimizer's tensors whether it is a copy, as far as that is known."""
+        return dict(self._searches[optimizer].is_copy) if optimizer in self._searches else {}
+
+    @contextlib.contextmanager
+    def restoring(self, optimizer: Optimizer, paths: Mapping[Path, bool]) -> Iterator[None]:
+        """Encloses the load of a state that was saved within `following`, together with its `paths_in`."""
+        self.watch(optimizer)
+        self._searches[optimizer].is_copy.update(paths)
+        for copy, weights in self._pairs():
+            copy.sub_(weights.to(copy.device))
+        yield
+        for copy, weights in self._pairs():
+            copy.add_(weights.to(copy.device))
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:
@@ -90,12 +101,12 @@ class _Search:
     """Groups the tensors of one optimizer by attribute or key, and classifies each group when it first appears."""
 
     def __init__(self) -> None:
-        self._is_copy: dict[Path, bool] = {}
+        self.is_copy: dict[Path, bool] = {}
         self._count = 0
 
     def pairs(self, optimizer: Optimizer, model: TrackedModel) -> Pairs:
         self._count += 1
-        if self._count > SEARCHED_SYNCS and not any(self._is_copy.values()):
+        if self._count > SEARCHED_SYNCS and not any(self.is_copy.values()):
             return []
         parameters = [local(each) for each in parameters_of(optimizer) if id(each) in model.parameter_ids]
         # ZeRO's optimizer holds only its master weights, which are synced themselves.
@@ -104,16 +115,16 @@ class _Search:
         storages = {each.untyped_storage().data_ptr() for each in parameters}
         groups: dict[Path, list[tuple[Tensor | None, Tensor]]] = {}
         for path, owner, tensor in _walk(optimizer, (), None, model.parameter_ids, set()):
-            if self._is_copy.get(path, True) and tensor.untyped_storage().data_ptr() not in storages:
+            if self.is_copy.get(path, True) and tensor.untyped_storage().data_ptr() not in storages:
                 groups.setdefault(path, []).append((None if owner is None else local(owner), tensor.data))
         pairs: Pairs = []
         for path, group in groups.items():
             matched = _match(group, parameters)
-            if matched and path not in self._is_copy:
+            if matched and path not in self.is_copy:
                 copies, weights = (sample(side).cpu() for side in zip(*matched, strict=True))
                 if weights.any():
-                    self._is_copy[path] = bool((copies - weights).norm() < MAX_RELATIVE_DISTANCE * weights.norm())
-            if self._is_copy.get(path):
+                    self.is_copy[path] = bool((copies - weights).norm() < MAX_RELATIVE_DISTANCE * weights.norm())
+            if self.is_copy.get(path):
                 pairs += matched
         return pairs
 
