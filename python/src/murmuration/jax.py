@@ -117,7 +117,7 @@ class Swarm[Params](ArraySwarm):
     def ema(self, ema: Any) -> None:
         self._tree.trees[_EMA] = ema
 
-    def restore[State](self, opt_state: State) -> State:
+    def restore(self, opt_state: Any) -> Any:
         """Returns the optimizer state to begin with: that of the checkpoint in `state`, or else the given one.
 
         A loop that resumes without calling it raises `STATE_UNUSABLE`, unless it has passed `step` to `join`.

@@ -44,11 +44,11 @@ average = jax.jit(functools.partial(optax.incremental_update, step_size=1 - task
 def train(options, plan):
     swarm = murmuration.jax.join(build(), optimizer="linear", layout=murmuration.jax.flax_to_pytorch, **options)
     params, first_step, seen = swarm.params, swarm.steps, []
-    state, ema = OPTIMIZER.init(params), jax.tree.map(jnp.copy, params)
+    state, ema = swarm.restore((OPTIMIZER.init(params), jax.tree.map(jnp.copy, params)))
     for step, batch in enumerate(task.epochs(swarm.split(range(task.SAMPLES)))):
         params, state, loss = train_step(params, state, batch, plan.scale(step), plan.learning_rate(swarm.progress))
-        params = swarm.step(params)
         ema = average(params, ema)
+        params = swarm.step(params, (state, ema))
         swarm.log(loss=loss)
         seen += list(batch)
         if swarm.progress >= plan.steps:
