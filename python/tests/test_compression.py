@@ -278,12 +278,17 @@ def test_a_callback_takes_the_same_options(tmp_path):
         assert receive() == (0.5, 0, [])
 
 
-def adapted(base, is_4bit):
+def adapted(base, bits):
     """Adds a trainable layer to a frozen one."""
-    from bitsandbytes.nn import Linear4bit
+    from bitsandbytes.nn import Linear4bit, Linear8bitLt
 
     frozen = copy.deepcopy(base).to(torch.bfloat16)
-    if is_4bit:
+    if bits == 8:
+        frozen = Linear8bitLt(256, 256, bias=False, has_fp16_weights=False)
+        frozen.load_state_dict(base.state_dict())
+        frozen = frozen.to("cpu")
+        assert frozen.weight.dtype == torch.int8
+    if bits == 4:
         frozen = Linear4bit(256, 256, bias=False, quant_type="nf4")
         frozen.load_state_dict(base.state_dict())
         frozen = frozen.to("cpu")
@@ -291,14 +296,18 @@ def adapted(base, is_4bit):
     return nn.Sequential(frozen.requires_grad_(False), nn.Linear(256, 1))
 
 
-@pytest.mark.parametrize("four_bit_shard", [0, 1])
+@pytest.mark.parametrize("bits", [(4, 16), (16, 4), (8, 16)])
 @pytest.mark.parametrize("is_same", [True, False])
-def test_a_base_in_4_bits_is_compared_with_one_in_bfloat16(four_bit_shard, is_same):
+def test_a_quantized_base_is_compared_with_one_in_bfloat16(bits, is_same):
     torch.manual_seed(0)
     bases = [nn.Linear(256, 256, bias=False) for _ in range(2)]
-    models = [adapted(bases[0 if is_same else shard], shard == four_bit_shard) for shard in range(2)]
+    models = [adapted(bases[0 if is_same else shard], bits[shard]) for shard in range(2)]
     if is_same:
-        finish_all(join_all(models, [None, None]))
+        swarms = join_all(models, [None, None])
+        if bits[0] == 8:
+            # This moves the scales from the weight to its layer.
+            models[0][0](torch.ones(1, 256))
+        finish_all(swarms)
     else:
         with pytest.raises(murmuration.MurmurationError, match=r"0\.weight differs from that of the swarm"):
             join_all(models, [None, None])

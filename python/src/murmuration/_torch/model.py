@@ -12,6 +12,7 @@ from torch.optim import Optimizer
 
 from .._core.errors import MurmurationError
 from .model_tensor import ModelTensor
+from .quantized_base import is_8bit
 from .sharding.zero import ZeroTensor, is_engine, is_partitioned, shape_of
 
 # Classes that split a model in ways that are not supported, by name, so that their packages need not be imported.
@@ -110,7 +111,8 @@ def _module_tensors(module: nn.Module, prefix: str) -> Iterator[ModelTensor]:
         plain_name = re.sub(r"parametrizations\.(\w+)\.original$", r"\1", prefix + name)
         role: Literal["trainable", "frozen"] = "trainable" if parameter.requires_grad else "frozen"
         kind = ZeroTensor if is_partitioned(parameter) else ModelTensor
-        yield kind(plain_name, role, parameter, output_axis=_output_axis(module, name, parameter))
+        owner = (module, name) if is_8bit(parameter) else None
+        yield kind(plain_name, role, parameter, owner, _output_axis(module, name, parameter))
     for name, buffer in buffers.items():
         if name not in module._non_persistent_buffers_set:
             yield ModelTensor(prefix + name, "buffer", buffer, (module, name))

@@ -90,7 +90,7 @@ def load(model: nn.Module, path: str | os.PathLike[str]) -> None:
 
 
 def _stored_tensors(model: nn.Module) -> list[ModelTensor]:
-    """A base model in 4 bits is left out. Its own library stores it."""
+    """A base model in 4 or 8 bits is left out. Its own library stores it."""
     return [each for each in tensors_of(model) if not each.is_packed]
 
 

@@ -8,7 +8,7 @@ import torch
 from torch import Tensor, nn
 
 from .._core.samples import PROBE_VALUES, probe_positions
-from .quantized_base import describe_4bit, is_4bit
+from .quantized_base import describe_4bit, describe_8bit, is_4bit, is_8bit
 from .samples import checksum
 from .sharding.boxes import Box
 
@@ -20,7 +20,7 @@ class ModelTensor:
     name: str
     role: Literal["trainable", "frozen", "buffer", "local"]
     tensor: Tensor
-    # The module and attribute of a buffer. A forward pass may replace a buffer instead of updating it in place.
+    # The module and attribute of a buffer, which a forward pass may replace, or of an 8-bit weight.
     owner: tuple[nn.Module, str] | None = None
     # For the weight of a linear layer or a convolution, the axis that holds the outputs.
     output_axis: Literal["first", "last"] | None = None
@@ -35,8 +35,8 @@ class ModelTensor:
 
     @property
     def is_packed(self) -> bool:
-        """Whether `data` holds 4-bit codes instead of the values."""
-        return is_4bit(self.tensor)
+        """Whether `data` holds 4-bit or 8-bit codes instead of the values."""
+        return is_4bit(self.tensor) or is_8bit(self.tensor)
 
     @property
     def is_sharded(self) -> bool:
@@ -89,6 +89,8 @@ class ModelTensor:
 
     def describe(self, probe: list[float] | None = None) -> dict[str, Any]:
         """The `probe` of a sharded tensor that is not trainable has to be read from all ranks."""
+        if self.owner is not None and is_8bit(self.tensor):
+            return {"name": self.name, "role": self.role, **describe_8bit(self.tensor, self.owner[0], PROBE_VALUES)}
         if self.is_packed:
             return {"name": self.name, "role": self.role, **describe_4bit(self.tensor, PROBE_VALUES)}
         return {
