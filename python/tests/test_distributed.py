@@ -95,7 +95,7 @@ def test_a_compressing_rival_keeps_most_of_the_gain(rivals, script, name, exact,
 
 def test_a_schedule_for_the_unsplit_loader_is_fitted_or_reported_as_with_the_sidecar(rivals):
     assert rivals["cosine"] == (pytest.approx(0, abs=0.02), [])
-    assert rivals["polynomial"] == (pytest.approx(0.5), ["SCHEDULE_UNFINISHED"])
+    assert rivals["polynomial"] == (pytest.approx(9 / 17), ["SCHEDULE_UNFINISHED"])
     assert {each["code"] for each in events_in(rivals["events"], "warning")} == {"SCHEDULE_UNFINISHED"}
 
 

@@ -17,6 +17,7 @@ from torch.optim.lr_scheduler import (
     LinearLR,
     MultiStepLR,
     OneCycleLR,
+    PolynomialLR,
     SequentialLR,
 )
 from torch.utils.data import DataLoader, Dataset, Subset, SubsetRandomSampler, TensorDataset
@@ -45,6 +46,18 @@ class Augmented(Dataset):
         return {"noisy": noisy, "resized": POINTS[index] + self.offset, "path": f"/{self.offset}/{index}"}
 
 
+class Shifted(Dataset):
+    def __init__(self, points, shift):
+        self.points, self.shift = points, shift
+
+    def __len__(self):
+        return len(self.points)
+
+    def __getitem__(self, index):
+        point = self.points[index]
+        return (point + self.shift, point - self.shift) if index > 0 else (point, point)
+
+
 @pytest.mark.parametrize(
     ("loader_of", "difference"),
     [
@@ -53,10 +66,22 @@ class Augmented(Dataset):
         (lambda shard: DataLoader(DATA, sampler=SubsetRandomSampler(range(shard, shard + 40))), "the indices"),
         (lambda shard: DataLoader(Subset(DATA, range(40 + shard))), "samples, and this peer has"),
         (lambda shard: DataLoader(TensorDataset(POINTS, torch.eye(10)[(LABELS + shard) % 10])), "is in the labels;"),
-        (lambda shard: DataLoader(TensorDataset(POINTS + shard, POINTS - shard)), "SPLIT_DATA_DIFFERS"),
+        (lambda shard: DataLoader(TensorDataset(POINTS.roll(shard, 0))), "the difference is in field 0;"),
+        (lambda shard: DataLoader(Shifted(Subset(POINTS, range(shard, shard + 40)), 1)), "the indices"),
+        (lambda shard: DataLoader(Shifted(POINTS, shard)), "SPLIT_DATA_DIFFERS"),
         (lambda shard: DataLoader(Augmented(shard)), None),
     ],
-    ids=["labels", "subset", "sampler", "length", "one-hot labels", "seeded augmentation", "augmentation"],
+    ids=[
+        "labels",
+        "subset",
+        "sampler",
+        "length",
+        "one-hot labels",
+        "stored inputs",
+        "wrapped subset",
+        "seeded augmentation",
+        "augmentation",
+    ],
 )
 def test_peers_compare_the_data_that_they_split(loader_of, difference, monkeypatch):
     # The sketch seeds the global generators, which these peers share.
@@ -119,6 +144,9 @@ SCHEDULES = [
     lambda optimizer: OneCycleLR(optimizer, 0.05, 200),
     lambda optimizer: CosineAnnealingLR(optimizer, 200),
     warm_cosine,
+    lambda optimizer: PolynomialLR(optimizer, 200),
+    lambda optimizer: LinearLR(optimizer, 1, 0.1, 200),
+    lambda optimizer: LambdaLR(optimizer, lambda step: 0.1 + 0.9 * max(0, 1 - step / 200)),
 ]
 
 
@@ -153,6 +181,36 @@ def test_a_schedule_of_unknown_length_that_was_sized_before_the_split_is_reporte
     assert "at 50% of the peak" in warnings_of(linear(199))
     assert "of the peak" in warnings_of(linear(200), is_found=False)
     assert "at 100% of the peak" in warnings_of(lambda optimizer: MultiStepLR(optimizer, [120, 160]))
+
+
+@pytest.mark.parametrize(
+    ("create", "is_named"),
+    [
+        (linear(199), True),
+        (lambda optimizer: MultiStepLR(optimizer, [120, 160]), True),
+        (linear(200), False),
+        (lambda optimizer: LambdaLR(optimizer, lambda step: (step + 1) ** -0.5), False),
+        (lambda optimizer: LinearLR(optimizer, 0.1, total_iters=50), False),
+    ],
+)
+def test_a_schedule_that_cannot_be_adapted_is_named_in_the_first_steps(create, is_named, caplog):
+    rates_of(create, 3)
+    assert ("may end before its schedule" in caplog.text) == is_named
+
+
+def test_a_schedule_is_adapted_to_accumulated_batches():
+    """An epoch had 50 batches, or 13 steps. It has 25 now, or 7 steps."""
+    optimizer, loader = sgd(mlp()), DataLoader(range(25))
+    scheduler = linear(3 * 13)(optimizer)
+    check = ScheduleCheck([scheduler], 50, 25, 0, pytest.fail)
+    for _ in range(3):
+        for index, _ in enumerate(loader, 1):
+            if index % 4 == 0 or index == len(loader):
+                optimizer.step()
+                check.after_step(optimizer)
+                scheduler.step()
+    check.at_end()
+    assert scheduler.last_epoch == 38
 
 
 def test_a_schedule_that_reaches_its_end_or_has_none_is_not_reported():

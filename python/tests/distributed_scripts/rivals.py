@@ -74,7 +74,7 @@ if __name__ == "__main__":
         "diloco-4": train("diloco", local_steps=4, bits=4),
         "sparseloco": train("sparseloco", local_steps=2, density=0.25),
         "cosine": final_rate(torch.optim.lr_scheduler.CosineAnnealingLR),
-        "polynomial": final_rate(torch.optim.lr_scheduler.PolynomialLR),
+        "polynomial": final_rate(lambda optimizer, steps: torch.optim.lr_scheduler.PolynomialLR(optimizer, steps + 1)),
         "misspelled": train("diloco", steps_per_round=4),
         "compressed": train("diloco", options={"bits": 4}),
         "unequal": train("ddp", 1 + int(os.environ["MURMUR_SHARD"])),

@@ -20,7 +20,7 @@ class Observer:
         self._shapes = {each.shape for each in parameters}
         self._post = post
         self._thread = threading.get_ident()
-        self._has_stepped = self._has_seen_copy = False
+        self._has_stepped = self._has_seen_copy = self.has_unsplit_loader = False
 
     def after_step(self, checks_loader: bool) -> None:
         """Call after a step of an optimizer that updates the model."""
@@ -28,7 +28,10 @@ class Observer:
             return
         self._has_stepped = True
         self._post("model-optimizer")
-        if checks_loader and any(map(_is_within_unsplit_epoch, _loader_iterators())):
+        unsplit = list(filter(_is_unsplit, loader_iterators())) if checks_loader else []
+        self.has_unsplit_loader = bool(unsplit)
+        # A loader with a single batch is never within its epoch, so full-batch training does not count.
+        if any(0 < getattr(each, "_num_yielded", 0) < len(each) for each in unsplit):
             self._post("unsplit-loader")
 
     def after_other_step(self, optimizer: Optimizer) -> None:
@@ -40,14 +43,12 @@ class Observer:
             self._post("copy-optimizer")
 
 
-def _loader_iterators() -> list[Any]:
+def loader_iterators() -> list[Any]:
     """Only the `for` statement holds its iterator, so this searches."""
     instances = gc.get_referrers(*_BaseDataLoaderIter.__subclasses__())
     return [each for each in instances if issubclass(type(each), _BaseDataLoaderIter)]
 
 
-def _is_within_unsplit_epoch(iterator: Any) -> bool:
-    """A loader with a single batch is never within its epoch, so full-batch training does not count."""
+def _is_unsplit(iterator: Any) -> bool:
     batches = getattr(iterator, "_index_sampler", None)
-    is_plain = type(getattr(batches, "sampler", batches)) in (RandomSampler, SequentialSampler)
-    return is_plain and 0 < getattr(iterator, "_num_yielded", 0) < len(iterator)
+    return type(getattr(batches, "sampler", batches)) in (RandomSampler, SequentialSampler)

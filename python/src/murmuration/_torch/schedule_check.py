@@ -1,6 +1,8 @@
 """Handles a learning rate schedule that was sized for the unsplit loader, and so is longer than the run."""
 
 import copy
+import itertools
+import math
 import types
 import warnings
 from collections.abc import Callable, Sequence
@@ -8,7 +10,10 @@ from typing import Any
 
 from torch.optim import Optimizer
 
-from .schedule_pace import SchedulePace
+from .._core.logging import warn as log_warning
+from .._core.share import length_of
+from .observer import loader_iterators
+from .schedule_pace import SchedulePace, has_end
 from .schedulers import count_of, counting_scheduler
 
 HINT = "if its length comes from len(loader), create it after join"
@@ -18,7 +23,10 @@ UNFINISHED = 0.3
 
 
 class ScheduleCheck:
-    """It corrects a scheduler whose length it can read, and warns of any other schedule when the run ends."""
+    """It corrects a scheduler whose length it can read, and names any other in the first steps.
+
+    Only the end of the run shows whether the loop counts epochs, and so has cut such a schedule short.
+    """
 
     def __init__(
         self, schedulers: Sequence[Any], whole: int, own: int, steps: int, warn: Callable[[str, str], None]
@@ -27,8 +35,12 @@ class ScheduleCheck:
         counting = [each for each in map(counting_scheduler, schedulers) if each is not None]
         self._paces = [SchedulePace(each, whole, own, steps) for each in counting]
         self._whole, self._own, self._warn = whole, own, warn
-        self._steps = self._changes = 0
+        self._steps = self._scheduled_steps = self._changes = 0
         self._rate = self._peak = 0.0
+        self._first_step = steps
+        self._first_counts = list(map(count_of, counting))
+        # The iterators of the loop, with the batches that each had yielded at the first step.
+        self._drawn: list[tuple[Any, int]] = []
 
     def after_step(self, optimizer: Optimizer) -> None:
         rate = optimizer.param_groups[0].get("lr")
@@ -37,9 +49,30 @@ class ScheduleCheck:
             self._changes += rate != self._rate
             self._rate, self._peak = rate, max(self._peak, rate)
         self._steps += 1
+        if self._paces and self._paces[0].scheduler.optimizer.param_groups is optimizer.param_groups:
+            self._scheduled_steps += 1
+            self._inspect()
         for pace in self._paces:
             if pace.scheduler.optimizer.param_groups is optimizer.param_groups:
                 pace.after_step()
+
+    def _inspect(self) -> None:
+        if self._scheduled_steps == 1 and not all(each.has_length for each in self._paces):
+            self._drawn = [(each, each._num_yielded) for each in loader_iterators() if _has_length(each, self._own)]
+        elif self._scheduled_steps == 2:
+            batches, self._drawn = {each._num_yielded - first for each, first in self._drawn} - {0}, []
+            if len(batches) == 1 and (accumulation := batches.pop()) > 1:
+                self._paces = [self._accumulating(each, accumulation) for each in self._paces]
+        elif self._scheduled_steps == 3 and any(map(_may_be_cut_short, self._paces, self._first_counts)):
+            problem = f"an epoch now has {self._own} batches instead of {self._whole}, and the scheduler is not adapted"
+            log_warning(f"{problem}, so a loop over epochs may end before its schedule; {HINT}")
+
+    def _accumulating(self, pace: SchedulePace, batches: int) -> SchedulePace:
+        """The script may have rounded an epoch's steps either way. Too few of its own would end the schedule early."""
+        epochs = (max(1, self._whole // batches), math.ceil(self._whole / batches))
+        own = math.ceil(self._own / batches)
+        others = (SchedulePace(pace.scheduler, each, own, self._first_step + 1) for each in epochs if each > own)
+        return next((each for each in itertools.chain([pace], others) if each.has_length), pace)
 
     def at_end(self) -> None:
         if self._paces:
@@ -66,3 +99,12 @@ class ScheduleCheck:
             # A scheduler may refuse to step beyond its end.
             return False
         return bool(groups[0]["lr"] < UNFINISHED * self._rate)
+
+
+def _has_length(iterator: Any, batches: int) -> bool:
+    return length_of(getattr(iterator, "_index_sampler", None)) == batches
+
+
+def _may_be_cut_short(pace: SchedulePace, first_count: int) -> bool:
+    """A scheduler that is stepped once per epoch is not affected."""
+    return not pace.has_length and count_of(pace.scheduler) >= first_count + 2 and has_end(pace.scheduler)

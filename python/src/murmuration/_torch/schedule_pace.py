@@ -1,15 +1,20 @@
 """Fits a learning rate schedule that was sized for the unsplit loader to the shorter epochs."""
 
+import contextlib
 import copy
 from collections.abc import Callable
 from typing import Any
 
 import torch
+from torch.optim.lr_scheduler import ConstantLR, LinearLR
 
 from .._core.logging import info
 from .schedulers import advance_to, count_of
 
 MAX_EPOCHS = 1000
+# A schedule has an end if four times the steps lower it to less than this fraction. An inverse square root has none.
+STEEP = 0.45
+MAX_POWER = 24
 
 
 class SchedulePace:
@@ -28,6 +33,11 @@ class SchedulePace:
         self._optimizer_steps = 0
         # The count that the scheduler would have without this class, and the one that it had after the last step.
         self._position, self._count = steps, 0
+
+    @property
+    def has_length(self) -> bool:
+        """Whether the schedule ends with an epoch, as far as the steps so far have shown."""
+        return self._length is not None
 
     def after_step(self) -> None:
         if self._length is None:
@@ -79,16 +89,39 @@ def _planned_length(scheduler: Any, epoch: int, start: int = 0) -> int | None:
     if milestones := getattr(scheduler, "_milestones", None):
         return _planned_length(scheduler._schedulers[-1], epoch, start + milestones[-1])
     if functions := getattr(scheduler, "lr_lambdas", None):
-        length = _first_zero(functions[0], range(epoch - start % epoch, MAX_EPOCHS * epoch, epoch))
+        length = _end_of_decay(functions[0], range(epoch - start % epoch, MAX_EPOCHS * epoch, epoch))
     else:
-        length = getattr(scheduler, "total_steps", None) or getattr(scheduler, "T_max", None)
+        length = _declared_length(scheduler)
     return start + length if isinstance(length, int) and (start + length) % epoch == 0 else None
 
 
-def _first_zero(factor: Callable[[int], float], steps: range) -> int | None:
-    """Returns the step at which a factor falls to zero, if that is one of these."""
+def has_end(scheduler: Any) -> bool:
+    """Returns whether a schedule lowers the rate at a certain step, so that a shorter run would miss that."""
+    if parts := getattr(scheduler, "_schedulers", None):
+        return any(map(has_end, parts))
+    if functions := getattr(scheduler, "lr_lambdas", None):
+        with contextlib.suppress(Exception):
+            return any(functions[0](4 * 2**power) < STEEP * functions[0](2**power) for power in range(MAX_POWER))
+    return _declared_length(scheduler) is not None or bool(getattr(scheduler, "milestones", None))
+
+
+def _declared_length(scheduler: Any) -> Any:
+    is_warm_up = isinstance(scheduler, ConstantLR) or (
+        isinstance(scheduler, LinearLR) and scheduler.start_factor <= scheduler.end_factor
+    )
+    lengths = (getattr(scheduler, name, None) for name in ("total_steps", "T_max", "total_iters"))
+    return None if is_warm_up else next(filter(None, lengths), None)
+
+
+def _end_of_decay(factor: Callable[[int], float], steps: range) -> int | None:
+    """Returns the step at which a factor that falls gradually reaches zero or its floor, if that is one of these."""
     try:
-        step = next((step for step in steps if factor(step) <= 1e-12), None)
-        return step if step is not None and factor(step - 1) > max(0, factor(step)) else None
+        for step in (each for each in steps if each >= 2):
+            if factor(step - 2) > factor(step - 1) > max(0, last := factor(step)) and (
+                last <= 1e-12 or last <= factor(step + 1)
+            ):
+                return step
     except Exception:
-        return None
+        # A function may refuse steps beyond its end.
+        pass
+    return None
