@@ -2,11 +2,23 @@
 
 from collections import OrderedDict
 
+import pytest
 import torch
 from torch import nn
 from torch.nn.utils import prune
 
-from support import assert_same_bits, finish_all, join_all, loss_of, mlp, sgd, state_of, train_together
+from support import (
+    assert_same_bits,
+    finish_all,
+    in_threads,
+    join_all,
+    loss_of,
+    mlp,
+    sgd,
+    state_of,
+    train,
+    train_together,
+)
 
 
 class Tied(nn.Module):
@@ -80,3 +92,20 @@ def test_one_peer_prunes_its_own_replica():
     assert torch.equal(pruned[0].weight_orig, dense[0].weight)
     assert torch.equal(pruned[0].weight, dense[0].weight * mask)
     assert dense[0].weight.count_nonzero() == mask.numel()
+
+
+@pytest.mark.parametrize("prunes_first", [True, False])
+def test_pruning_that_is_made_permanent_before_finish_keeps_its_zeros(prunes_first):
+    dense, pruned = models = [mlp(), mlp()]
+    optimizers = [sgd(model) for model in models]
+    if prunes_first:
+        prune.l1_unstructured(pruned[0], "weight", amount=0.5)
+    swarms = join_all(models, optimizers)
+    in_threads(train, models, optimizers, [10, 10], range(2))
+    if not prunes_first:
+        prune.l1_unstructured(pruned[0], "weight", amount=0.5)
+    mask, before = pruned[0].weight_mask, dense[0].weight.detach().clone()
+    prune.remove(pruned[0], "weight")
+    finish_all(swarms)
+    assert torch.equal(pruned[0].weight, dense[0].weight * mask)
+    assert dense[0].weight[mask == 0].norm() > 0.8 * before[mask == 0].norm()

@@ -179,17 +179,26 @@ def test_a_layer_that_is_unfrozen_under_a_new_optimizer_is_refused_at_once():
     assert swarm.steps == 2
 
 
-def train_on_random_batches(send, place, seed):
+def train_on_random_batches(send, place, how):
     model = mlp()
     optimizer = adam(model)
-    with murmuration.join(model, optimizer, seed=seed, **place) as swarm:
-        for _ in range(10):
+    own_generator, batches = torch.Generator().manual_seed(0), []
+    with murmuration.join(model, optimizer, seed=1 if how == "seed" else None, **place) as swarm:
+        before = torch.rand(()).item()
+        if how == "by shard":
+            assert swarm.shard < 2
+        for _ in range(40):
+            batches.append(torch.randint(2**31, (), generator=own_generator if how == "own generator" else None).item())
             optimizer.zero_grad()
-            loss_of(model, torch.randint(2**31, ()).item()).backward()
+            loss_of(model, batches[-1]).backward()
             optimizer.step()
-    send(swarm.finish()["warnings"])
+    send((swarm.finish()["warnings"], set(batches), (before, torch.rand(()).item())))
 
 
-@pytest.mark.parametrize(("seed", "expected"), [(None, ["SLOWER_THAN_ONE_MACHINE"]), (1, [])])
-def test_equal_batches_are_reported_and_seed_prevents_them(seed, expected):
-    assert in_two_processes(train_on_random_batches, seed) == (expected, expected)
+@pytest.mark.parametrize(("how", "common"), [("default", 1), ("seed", 0), ("own generator", 40), ("by shard", 40)])
+def test_peers_draw_their_own_batches_or_report_equal_ones(how, common):
+    warnings, batches, outside = zip(*in_two_processes(train_on_random_batches, how), strict=True)
+    assert len(batches[0] & batches[1]) == common
+    assert warnings == (["SLOWER_THAN_ONE_MACHINE"] * (common == 40),) * 2
+    # A split or a model that the script creates before or after its loop is the same on all peers.
+    assert (outside[0] == outside[1]) == (how != "seed")

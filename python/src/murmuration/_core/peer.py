@@ -39,7 +39,6 @@ class Peer:
         self._weights = weights
         self._probe = probe
         self._order: list[str] = []
-        self._has_synced = False
         self._rate = 0.0
         self._stream: Stream | None = None
 
@@ -83,7 +82,7 @@ class Peer:
         """Hands over `steps` optimizer steps and overwrites the model with the weights to train on next."""
         weights = self.trainable()
         self.stream.drain()
-        gradient = self.first_gradient()()
+        gradient = self._weights.first_gradient()()
         self._transfer.upload_gradients(self._weights.gradient_rows(0, None))
         self._transfer.upload("weights", weights, stepSize=step_size)
         response = self.sidecar.request("sync", steps=steps, optimizer=optimizer, gradient=gradient)
@@ -104,11 +103,6 @@ class Peer:
         """Hands over weights that the loop has loaded. The stream must be idle."""
         self._transfer.upload("loaded", self.trainable())
         return self.sidecar.request("load", steps=steps)
-
-    def first_gradient(self) -> Callable[[], list[float]]:
-        """See `Weights.first_gradient`. Later syncs get nothing."""
-        has_synced, self._has_synced = self._has_synced, True
-        return list if has_synced else self._weights.first_gradient()
 
     def announce(self, ranks: Sequence[int], factors: bytearray) -> None:
         """Uploads the factors of the mean gradient."""

@@ -133,7 +133,7 @@ class Syncs:
                 self._prefetch()
                 return
             partition = turn["partition"]
-            gradient = list if peer is None or partition is None else peer.first_gradient()
+            gradient = list if peer is None or partition is None else weights.first_gradient()
             if peer is not None:
                 peer.stream.prepare(
                     stage, partition, [] if partition is None else weights.gradient_rows(stage, partition)

@@ -130,7 +130,10 @@ class Weights(Protocol):
     def region(self, names: Sequence[str]) -> Region: ...
 
     def first_gradient(self) -> Callable[[], list[float]]:
-        """Begins to read a sample of the gradient. The stream's thread may call the result after the next snapshot."""
+        """Call it for each sync. Begins to read a sample of the gradient if the peers are to compare that.
+
+        The stream's thread may call the result after the next snapshot.
+        """
 
     def gradient_rows(self, stage: int, partition: Partition | None) -> GradientRows:
         """The rows for a partition arrive with the stage's next snapshot. Those for the whole model have arrived."""

@@ -96,6 +96,7 @@ def join(
             pass it on all of them, so that every sample counts alike.
         loader: A data loader to split in place, as `Swarm.split` would, or a wrapper around one, such as a prefetcher.
         seed: Reseeds PyTorch, NumPy and `random` differently on each peer, for a loop that draws its batches at random.
+            Without it, such a loop gets its own numbers from its second step on.
         scheduler: A scheduler that steps once per optimizer step, or several. With `max_steps`, it follows
             `Swarm.progress`. Otherwise it is advanced to the swarm if this peer joins late.
         ema: A moving average of the weights, which then ends equal on all peers: a copy of the model, such as an
@@ -196,6 +197,8 @@ def join(
         swarm._shares_data |= loader is None and not swarm._privacy.is_active
         _reseed(own_seed(seed, swarm.shard, group.rank, swarm.steps))
         swarm._privacy.reseed()
+    elif loader is None:
+        swarm._watch_draws()
     return swarm
 
 

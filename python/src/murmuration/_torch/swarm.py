@@ -23,7 +23,9 @@ from .gradient_hook import GradientHook
 from .group import Group
 from .loop_state import LoopState
 from .observer import Observer
+from .own_draws import OwnDraws
 from .privacy import Privacy, shared_noise_error, shared_records_error
+from .pruned_weights import keeping_zeros, watch_masks
 from .replicas import require_replicas
 from .schedule_check import ScheduleCheck
 from .step_counter import StepCounter
@@ -56,6 +58,8 @@ class Swarm(Membership):
         self._gradients: GradientHook | None = None
         self._schedule_check: ScheduleCheck | None = None
         self._data_check: DataCheck | None = None
+        self._draws: OwnDraws | None = None
+        self._has_told_shard = self._has_stepped = False
         self._model = TrackedModel(model, optimizers, broadcast_buffers, average)
         if probe is not None and self._model.is_sharded:
             problem = "needs a rank that can run the whole model, so it does not work with a sharded one"
@@ -87,11 +91,22 @@ class Swarm(Membership):
         self._privacy.account_for(self._earlier_steps)
         self._splitter = Splitter(split, *self._share)
         departures.forget(parameters)
+        watch_masks(model)
         self._counter.start()
         if self._weights.variates is not None:
             self._gradients = GradientHook(self._weights.variates)
         if group.is_leader:
             watch_for_uncounted_steps(self._model, lambda: self.steps, self._ended)
+
+    @property
+    def shard(self) -> int:
+        # See `_separate_draws`.
+        self._has_told_shard = True
+        return self._shard
+
+    @shard.setter
+    def shard(self, shard: int) -> None:
+        self._shard = shard
 
     @overload
     def split[T](self, data: DataLoader[T], *, seed: int = 0) -> DataLoader[T]: ...
@@ -156,7 +171,21 @@ class Swarm(Membership):
         if self._loop_state is not None and loader is not None and not (self._privacy.is_active or self._has_left):
             self._loop_state.track(loader)
 
+    def _watch_draws(self) -> None:
+        """Call it at the end of `join`, unless the loop has a seed or a loader."""
+        if self.peers > 1 and not self._privacy.is_active:
+            self._draws, self._has_told_shard = OwnDraws(self._model.device), False
+
+    def _separate_draws(self) -> None:
+        """A loop that knows its shard may take its share of a permutation, which must be the same on all peers."""
+        if self._draws is None or self._shares_data or self._has_told_shard or self._observer.has_unsplit_loader:
+            return
+        self._weights.has_own_batches = self._draws.begin(self._module, self.shard, self.steps)
+
     def _count(self, steps: int) -> None:
+        if not self._has_stepped:
+            self._has_stepped = True
+            self._separate_draws()
         if self._loop_state is not None:
             self._loop_state.after_step()
         super()._count(steps)
@@ -198,7 +227,8 @@ class Swarm(Membership):
             self._schedule_check.at_end()
         if self._data_check is not None and not self._ended.is_set():
             self._data_check.update()
-        return super()._finish(timeout, best)
+        with keeping_zeros(self._module):
+            return super()._finish(timeout, best)
 
     def _after_optimizer(self, optimizer: Optimizer) -> None:
         self._observer.after_step(self._refuses_same_batches and self.peers > 1 and self._data_check is None)
@@ -225,6 +255,8 @@ class Swarm(Membership):
 
     def _end_training(self) -> None:
         self._counter.stop()
+        if self._draws is not None:
+            self._draws.end()
         if self._gradients is not None:
             self._gradients.remove()
             self._gradients = self._weights.variates = None

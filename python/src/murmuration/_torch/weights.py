@@ -54,6 +54,10 @@ class TorchWeights:
         self._gradient_stages = [GradientStage(is_pinned) for _ in self.stages]
         self._overwrites = OverwriteCheck(model, copies_block=self.prefetch is not None)
         self.variates: ControlVariates | None = None
+        self.has_own_batches: Callable[[], bool] | None = None
+        """Set if the peer was reseeded after its first step. It can answer only after the second."""
+        self._syncs = 0
+        self._first_gradient: Callable[[], list[float]] = list
         self._trainable = concatenate([])
         self._indices: dict[str, int] = {}
 
@@ -71,17 +75,13 @@ class TorchWeights:
         return ModelRegion(self._model.named(names), self.layout)
 
     def first_gradient(self) -> Callable[[], list[float]]:
-        gradients = (each.tensor.grad for each in self._model.named(self._trainable.names))
-        dense = [
-            local(each) for each in gradients if each is not None and each.is_floating_point() and not each.is_sparse
-        ]
-        if not dense:
-            return list
-        values = sample(spread(dense)).nan_to_num(0, 0, 0)
-        # The thread of the stream must not be the one that frees pinned memory.
-        self._gradient = Readback(len(values), values.device)
-        self._gradient.start(values)
-        return self._gradient.result
+        self._syncs += 1
+        if self._syncs == 1:
+            self._first_gradient = self._read_gradient()
+            # After a gradient of zeros, the peers wait for the next sync to compare theirs.
+            return self._first_gradient if self.has_own_batches is None else lambda: [0.0]
+        is_still_shared = self._syncs == 2 and self.has_own_batches is not None and not self.has_own_batches()
+        return self._first_gradient if is_still_shared else list
 
     def gradient_rows(self, stage: int, partition: Partition | None) -> GradientRows:
         names = self._trainable.names if partition is None else [each.name for each in self._slices_of(partition)]
@@ -162,6 +162,19 @@ class TorchWeights:
 
     def clear_momentum(self) -> None:
         clear_momentum(self.copies.optimizers)
+
+    def _read_gradient(self) -> Callable[[], list[float]]:
+        gradients = (each.tensor.grad for each in self._model.named(self._trainable.names))
+        dense = [
+            local(each) for each in gradients if each is not None and each.is_floating_point() and not each.is_sparse
+        ]
+        if not dense:
+            return list
+        values = sample(spread(dense)).nan_to_num(0, 0, 0)
+        # The thread of the stream must not be the one that frees pinned memory.
+        self._gradient = Readback(len(values), values.device)
+        self._gradient.start(values)
+        return self._gradient.result
 
     def _prefetch(self, stage: int, change: Change) -> None:
         pieces = change["pieces"]
