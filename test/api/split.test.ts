@@ -94,3 +94,11 @@ test.each([1, 2, 5, 64, 65, 1000])('a permutation of %i numbers has each of them
   const all = Array.from({ length }, (_, index) => index);
   expect(sorted(all.map(permutation(length, 7, 3)))).toEqual(all);
 });
+
+test('an array has the order that python/tests/test_shared_data.py expects of the Python client', () => {
+  const share = splitArray(items, dataOf(1).add(items.length), 7);
+  expect([[...share].slice(0, 4), [...share].slice(0, 4)]).toEqual([
+    [17, 24, 34, 49],
+    [0, 25, 31, 17],
+  ]);
+});

@@ -1,5 +1,7 @@
 """The callback for the Hugging Face Trainer."""
 
+import collections
+import contextlib
 import json
 import os
 import sys
@@ -400,3 +402,71 @@ def test_all_peers_end_with_the_best_checkpoint_of_any(scores, best, tmp_path):
         assert all(0.45 < finals[0][shard] / states[shard][-1][shard] < 1.05 for shard in range(2))
     else:
         assert finals[0] == states[best[0]][best[1]]
+
+
+class Samples(torch.utils.data.IterableDataset):
+    def __iter__(self):
+        return iter(DATASET * 4)
+
+
+class Recording(TrainerCallback):
+    """Records the samples and the learning rate of each step, and ends the process's part at `last_step`."""
+
+    def __init__(self, model, swarm_callback, last_step=None):
+        self.seen, self.rates = [], []
+        self._swarm_callback, self._last_step = swarm_callback, last_step
+        model.register_forward_pre_hook(self._record, with_kwargs=True)
+
+    def _record(self, _, __, batch):
+        self.seen.extend(batch["input_ids"][:, 0].tolist())
+
+    def on_step_begin(self, args, state, control, optimizer, **_):
+        if state.global_step == self._last_step:
+            self._swarm_callback.swarm._flush()
+            raise KeyboardInterrupt
+        self.rates.append(optimizer.param_groups[0]["lr"])
+
+
+def train_until(folder, last_step, dataset, options, **settings):
+    model, callback = tiny_gpt2(), SwarmCallback(split=True, **options)
+    trainer = trainer_of(model, folder, callback, **settings)
+    trainer.train_dataset = dataset
+    trainer.add_callback(recording := Recording(model, callback, last_step))
+    with contextlib.suppress(KeyboardInterrupt):
+        trainer.train()
+    return recording, callback
+
+
+@pytest.mark.parametrize("dataset", [DATASET, Samples()], ids=["list", "stream"])
+def test_a_resumed_trainer_goes_on_where_it_was_in_its_data(dataset, tmp_path):
+    settings = {"max_steps": 16, "gradient_accumulation_steps": 2}
+    parts = [train_until(tmp_path, last, dataset, {"state": tmp_path / "state"}, **settings) for last in (5, 4, None)]
+    assert sorted(index for recording, _ in parts for index in recording.seen) == list(range(len(DATASET)))
+
+
+def leave_early(send, folder, dataset, options):
+    send(train_until(folder, 4, dataset, options, max_steps=64)[0].seen)
+
+
+@pytest.mark.parametrize("dataset", [DATASET, Samples()], ids=["list", "stream"])
+def test_a_trainer_takes_the_steps_of_a_lost_peer_and_stretches_its_schedule(dataset, tmp_path):
+    first, second = places(2)
+
+    class AwaitsLoss(Recording):
+        def on_step_end(self, args, state, control, **_):
+            if state.global_step == 6:
+                lost.extend(receive())
+
+    model, callback, lost = tiny_gpt2(), SwarmCallback(split=True, **first), []
+    trainer = trainer_of(model, tmp_path / "first", callback, max_steps=64)
+    trainer.train_dataset = dataset
+    trainer.add_callback(recording := AwaitsLoss(model, callback))
+    with in_process(leave_early, tmp_path / "second", dataset, second, context=FORK) as (_, receive):
+        trainer.train()
+    assert callback.summary["complete"]
+    # Both would have made two passes over the data. The last step's samples may be those of the next one.
+    counts = collections.Counter([*recording.seen, *lost])
+    assert sum(max(0, 4 - counts[index]) for index in range(len(DATASET))) <= 4
+    assert 120 <= len(recording.rates) <= 128
+    assert recording.rates == sorted(recording.rates, reverse=True)
+    assert 0 < recording.rates[-8] < 0.002

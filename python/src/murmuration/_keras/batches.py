@@ -40,7 +40,7 @@ def deal(epoch_iterator: Any, shard: int, peers: int) -> None:
 
 
 def skip(epoch_iterator: Any, batches: int) -> None:
-    """Goes on after the `batches` that earlier processes have trained on. An epoch keeps its length if that is known."""
+    """Goes on after the `batches` of earlier processes. An epoch keeps its length if that is known."""
     whole, count = epoch_iterator._get_iterator, epoch_iterator.data_adapter.num_batches
     left = batches % count if count else batches
 

@@ -4,7 +4,31 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from .._core.cursor import Cursor
+from .data.position import Position
+from .schedule_pace import planned_length
 from .schedulers import count_of
+
+
+class FurtherSteps:
+    """The steps that a loop over a split loader takes beyond its length."""
+
+    def __init__(self, position: Position, cursor: Cursor, batches: int, present: int) -> None:
+        """The loader's length of `batches` divides the data among the peers that were `present` at the start."""
+        self._position, self._cursor, self._batches, self._present = position, cursor, batches, present
+
+    def count(self) -> float:
+        cursor = self._cursor
+        items = cursor.other_items - cursor.own_items * (cursor.shares / self._present - 1)
+        return items / (cursor.items_per_step or math.inf)
+
+    def ends_with_epoch(self, scheduler: Any) -> bool:
+        """Returns whether a schedule lasts a whole number of epochs, of the split loader or of the whole one."""
+        batches, present = self._batches, self._present
+        lengths = (batches, *range(present * (batches - 1), present * (batches + 1)))
+        steps = (each / self._position.batches_per_step for each in lengths)
+        epochs = {rounded(each) for each in steps for rounded in (math.floor, math.ceil)}
+        return any(planned_length(scheduler, each) for each in epochs if each > 0)
 
 
 class ScheduleHold:

@@ -1,6 +1,5 @@
 """The handle that `join` returns."""
 
-import math
 import os
 from collections.abc import Callable, Sequence
 from typing import Any, overload
@@ -9,7 +8,6 @@ from torch import nn
 from torch.optim import Optimizer
 from torch.utils.data import DataLoader
 
-from .._core.cursor import Cursor
 from .._core.errors import MurmurationError
 from .._core.interrupts import deferred_interrupt
 from .._core.loss_probe import LossProbe
@@ -20,18 +18,18 @@ from . import departures, model_file
 from .averages import MovingAverage
 from .data.data_check import DataCheck
 from .data.data_sketch import Rows, sketch_of
-from .data.loaders import Loaders, epoch_lengths
-from .data.position import Position
+from .data.loaders import Loaders
 from .data.split import inner_loader, is_stream, split, split_loader
 from .gradient_hook import GradientHook
 from .group import Group
 from .loop_state import LoopState
 from .observer import Observer
+from .own_draws import OwnDraws
 from .privacy import Privacy, shared_noise_error, shared_records_error
+from .pruned_weights import keeping_zeros, watch_masks
 from .replicas import require_replicas
 from .schedule_check import ScheduleCheck
-from .schedule_hold import ScheduleHold
-from .schedule_pace import planned_length
+from .schedule_hold import FurtherSteps, ScheduleHold
 from .schedulers import schedulers_of
 from .step_counter import StepCounter
 from .tracked_model import TrackedModel
@@ -64,6 +62,8 @@ class Swarm(Membership):
         self._schedule_check: ScheduleCheck | None = None
         self._schedule_hold: ScheduleHold | None = None
         self._data_check: DataCheck | None = None
+        self._draws: OwnDraws | None = None
+        self._has_told_shard = self._has_stepped = False
         self._model = TrackedModel(model, optimizers, broadcast_buffers, average)
         if probe is not None and self._model.is_sharded:
             problem = "needs a rank that can run the whole model, so it does not work with a sharded one"
@@ -97,11 +97,22 @@ class Swarm(Membership):
         self._privacy.account_for(self._earlier_steps)
         self._splitter = Splitter(split, *self._share, self._syncs.data)
         departures.forget(parameters)
+        watch_masks(model)
         self._counter.start()
         if self._weights.variates is not None:
             self._gradients = GradientHook(self._weights.variates)
         if group.is_leader:
             watch_for_uncounted_steps(self._model, lambda: self.steps, self._ended)
+
+    @property
+    def shard(self) -> int:
+        # See `_separate_draws`.
+        self._has_told_shard = True
+        return self._shard
+
+    @shard.setter
+    def shard(self, shard: int) -> None:
+        self._shard = shard
 
     @overload
     def split[T](self, data: DataLoader[T], *, seed: int = 0) -> DataLoader[T]: ...
@@ -170,21 +181,8 @@ class Swarm(Membership):
         if position is not None and state is not None:
             state.track(position)
         if position is not None and position.dealt is not None:
-            self._hold_for(position, position.dealt.passes.cursor, length_of(loader))
-
-    def _hold_for(self, position: Position, cursor: Cursor, batches: int) -> None:
-        """The length of a loader includes only the shares of the peers that never started."""
-        present, shares = self._share[1], self._syncs.data.shares
-
-        def further_steps() -> float:
-            items = cursor.other_items - cursor.own_items * (shares / present - 1)
-            return items / (cursor.items_per_step or math.inf)
-
-        def ends_with_epoch(scheduler: Any) -> bool:
-            lengths = epoch_lengths(position, batches, *range(present * (batches - 1), present * (batches + 1)))
-            return any(planned_length(scheduler, each) for each in lengths)
-
-        self._hold_schedulers(further_steps, ends_with_epoch)
+            further = FurtherSteps(position, position.dealt.passes.cursor, length_of(loader), self._share[1])
+            self._hold_schedulers(further.count, further.ends_with_epoch)
 
     def _hold_schedulers(self, further_steps: Callable[[], float], is_held: Callable[[Any], bool]) -> None:
         """See `ScheduleHold`. With `max_steps`, the schedulers follow the swarm instead."""
@@ -193,11 +191,30 @@ class Swarm(Membership):
             self._schedule_hold = ScheduleHold(further_steps, lambda: schedulers_of(list(optimizers)), is_held)
             self._cleanup.callback(self._schedule_hold.release)
 
+    def _watch_draws(self) -> None:
+        """Call it at the end of `join`, unless the loop has a seed or a loader."""
+        if self.peers > 1 and not self._privacy.is_active:
+            self._draws, self._has_told_shard = OwnDraws(self._model.device), False
+
+    def _separate_draws(self) -> None:
+        """A loop that knows its shard may take its share of a permutation, which must be the same on all peers."""
+        if self._draws is None or self._shares_data or self._has_told_shard or self._observer.has_unsplit_loader:
+            return
+        self._weights.has_own_batches = self._draws.begin(self._module, self.shard, self.steps)
+
     def _count(self, steps: int) -> None:
+        if not self._has_stepped:
+            self._has_stepped = True
+            self._separate_draws()
         self._loaders.after_step()
         super()._count(steps)
         if self._schedule_hold is not None:
             self._schedule_hold.after_step(self.steps)
+        if self._loop_state is not None:
+            with deferred_interrupt(), self._requesting():
+                problem = self._loop_state.spread.after_step()
+            if problem is not None:
+                self._warn("STATE_UNUSABLE", problem)
 
     def _refuse_shared_records(self, argument: str, fix: str) -> None:
         """Call it before dealing training data to the peers."""
@@ -231,7 +248,8 @@ class Swarm(Membership):
             self._schedule_check.at_end()
         if self._data_check is not None and not self._ended.is_set():
             self._data_check.update()
-        return super()._finish(timeout, best)
+        with keeping_zeros(self._module):
+            return super()._finish(timeout, best)
 
     def _after_optimizer(self, optimizer: Optimizer) -> None:
         self._observer.after_step(self._refuses_same_batches and self.peers > 1 and self._data_check is None)
@@ -258,6 +276,8 @@ class Swarm(Membership):
 
     def _end_training(self) -> None:
         self._counter.stop()
+        if self._draws is not None:
+            self._draws.end()
         if self._gradients is not None:
             self._gradients.remove()
             self._gradients = self._weights.variates = None

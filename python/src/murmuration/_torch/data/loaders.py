@@ -1,6 +1,5 @@
 """Follows the loaders that a PyTorch loop has split."""
 
-import math
 from collections.abc import Callable
 from typing import Any
 
@@ -44,9 +43,3 @@ class Loaders:
     def release(self) -> None:
         for position in self.positions:
             position.release()
-
-
-def epoch_lengths(position: Position, *batches: int) -> set[int]:
-    """Returns the numbers of steps that a loop may take in epochs of these many batches."""
-    steps = [each / position.batches_per_step for each in batches]
-    return {rounded(each) for each in steps for rounded in (math.floor, math.ceil)} - {0}

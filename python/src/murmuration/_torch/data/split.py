@@ -67,7 +67,7 @@ def _loader_attribute(data: Any, depth: int = MAX_WRAPPERS) -> str | None:
 
 
 def split_loader(loader: Any, shard: int, peers: int, seed: int, is_needed: bool = False) -> None:
-    """Makes a loader yield only this peer's share of each epoch. A single peer's stays, unless the split `is_needed`."""
+    """Makes a loader yield only this peer's share of each epoch. That of a single peer stays unless `is_needed`."""
     if (peers == 1 and not (is_needed and is_splittable(loader))) or is_split_by_hand(loader):
         return
     if not is_splittable(loader):
