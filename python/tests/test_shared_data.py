@@ -196,7 +196,7 @@ def test_finish_raises_if_nobody_can_train_on_the_rest_of_a_share(is_fixed):
             has_trained.wait()
             return swarm.leave()
         has_trained.set()
-        with pytest.raises(MurmurationError, match="lacks .* of shard 1") as raised:
+        with pytest.raises(MurmurationError, match=r"lacks .* of shard 1") as raised:
             swarm.finish()
         return raised.value.code
 

@@ -132,6 +132,8 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         """The steps on the shares of lost peers come on top of the trainer's own."""
         seed = args.seed if args.data_seed is None else args.data_seed
         place = Place(args.gradient_accumulation_steps * args.world_size, skipped_batches * args.world_size)
+        # The Trainer ends an epoch of a stream after its `max_steps`.
+        swarm._syncs.data.continues_passes = True
         cursor = self._split_loader(loader, swarm, seed, place, _repeated_samples(args))
         if cursor is None or swarm.peers == 1 or (per_step := cursor.items_per_step) is None:
             return

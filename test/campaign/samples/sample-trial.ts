@@ -49,17 +49,6 @@ function check(job: SharedJob, counts: Uint32Array, trace: ((line: string) => vo
   const faults = sites.reduce((sum, { preemptions, delayMs }) => sum + preemptions.length + (delayMs ? 1 : 0), 0);
   const allowed = (faults * LOST_MS) / stepMs + (hasMaxSteps ? UNEVEN_END * STEPS * sites.length : 0);
   trace?.(`of ${STEPS * sites.length} steps, ${missed} were missed and ${repeated} repeated; ${allowed} may be`);
-  if (process.env['SHOW'])
-    console.log(
-      job.seed,
-      job.kind,
-      job.data,
-      job.kind === 'scenario' ? job.strategy : hasMaxSteps,
-      epochs,
-      sites.map((s) => s.slowdown).join(),
-      faults,
-      { missed, repeated, allowed },
-    );
   return Object.entries({ missed, repeated }).flatMap(([checker, steps]) =>
     steps > allowed
       ? { checker, problem: `the samples of ${steps} steps were ${checker}, and only ${allowed} may be` }

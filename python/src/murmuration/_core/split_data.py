@@ -22,6 +22,8 @@ class SplitData:
         self.has_own_checkpoint = has_own_checkpoint
         self.skips_epochs = ends_by_steps or has_own_checkpoint
         """Otherwise the loop counts its epochs from the first, and has to pass through those that are complete."""
+        self.continues_passes = False
+        """Whether a pass that the loop breaks off goes on in its next one, instead of being given up."""
         self.steps = 0
         self.fixed_shares: set[tuple[int, int]] = set()
         """The lengths and seeds of the shares that can be indexed, and have never been drawn anew."""
@@ -130,7 +132,8 @@ class Passes:
             self.is_active = False
             return None
         # A resumed loop may look at its data before it trains.
-        is_repeated = last is not None and self.data.skips_epochs and cursor.steps == 0 and self._is_resumed
+        has_looked = self.data.skips_epochs and cursor.steps == 0 and self._is_resumed
+        is_repeated = last is not None and (has_looked or self.data.continues_passes)
         cursor.end_pass(None if last is None or is_repeated or epoch <= last else epoch)
         if last is None:
             self._is_resumed = cursor.first() > (epoch, 0)
