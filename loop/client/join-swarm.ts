@@ -10,6 +10,7 @@ import { releaseResources, resourcesOf } from './live-swarms.ts';
 import { describeTensor, LoopModel } from './loop-model.ts';
 import { type LayersModelLike, listTensors } from './loop-tensors.ts';
 import { ClientProbe, type LossProbeOptions } from './loss-probe.ts';
+import { requireRestorable } from './optimizer-state.ts';
 import { OverwriteCheck } from './overwrite-check.ts';
 import { SidecarClient, type SidecarLink } from './sidecar-client.ts';
 import { Swarm } from './swarm-handle.ts';
@@ -170,6 +171,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
     const overwrites = new OverwriteCheck();
     await overwrites.around(weights, () => transfer!.download('weights', weights));
     await loopModel.remember();
+    if (joined.state?.isRestored && !options.step) requireRestorable(model?.optimizer, joined.state.folder);
     const allTensors = () => listTensors({ model, tensors });
     const buffers = await BufferFile.open(host.openStorage(), joined.state, allTensors, () => model?.optimizer);
     const parts = { buffers, client, transfer, overwrites, model: loopModel, weightNames: opening.regions.weights };

@@ -1,3 +1,4 @@
+import { stateError } from '../../peer/checkpoint/checkpoint-store.ts';
 import { type TensorLike, upload, type Values } from './variable-values.ts';
 
 /** A `tf.Optimizer`. Its first weight is its number of steps. */
@@ -26,6 +27,13 @@ export async function optimizerTensors(optimizer: OptimizerLike | undefined): Pr
     ...slots.map(({ tensor }) => ({ shape: tensor.shape, read: () => tensor.data() as Promise<Float32Array> })),
   ];
   return tensors.map((tensor, index) => ({ ...tensor, name: prefixOf(optimizer) + index }));
+}
+
+/** Throws STATE_UNUSABLE for an optimizer that would start afresh. */
+export function requireRestorable(optimizer: OptimizerLike | undefined, folder: string): void {
+  if (optimizer?.getClassName() !== 'Adamax') return;
+  const hint = 'use Adam, or pass step to go on with a new optimizer';
+  throw stateError(folder, 'lacks the state of Adamax, which TensorFlow.js cannot export', hint);
 }
 
 /** Changes nothing if the tensors are those of another kind of optimizer, or have diverged. */

@@ -8,6 +8,7 @@ from torch.utils.data import DataLoader, Subset, SubsetRandomSampler, TensorData
 
 import murmuration
 from murmuration import MurmurationError
+from murmuration._arrays.row_sketch import sketch_of_rows
 from murmuration._core.data_record import DataRecord
 from murmuration._torch.data.data_sketch import sketch_of
 from support import ROOT, in_threads, mlp, places, sgd, train
@@ -101,3 +102,16 @@ def test_the_released_record_still_knows_its_data(tmp_path):
     add(DATA)
     with pytest.raises(MurmurationError, match="the difference is in the labels"):
         add(TensorDataset(X, 6 - Y))
+
+
+def test_the_array_clients_refuse_other_rows_of_the_same_length(tmp_path):
+    def resume(labels):
+        record = DataRecord({"folder": tmp_path, "isRestored": True}, 1, has_own_checkpoint=False)
+        record.add(labels, len(labels), lambda: sketch_of_rows([X.numpy(), labels, None]))
+        record.file.count(1)
+        record.file.save()
+
+    resume(Y.numpy())
+    resume(Y.numpy().astype("float16"))
+    with pytest.raises(MurmurationError, match="the difference is in array 2"):
+        resume(6 - Y.numpy())

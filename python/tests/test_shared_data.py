@@ -19,8 +19,8 @@ from murmuration._core.share import Splitter
 from murmuration._core.split_data import SplitData
 from murmuration._torch.data.loaders import Loaders
 from murmuration._torch.data.split import split
-from support import FORK, in_process, in_threads, mlp, places, sgd, train
-from test_split import DATA, SIZE, samples_of
+from support import FORK, in_process, in_threads, mlp, outcome_of, places, sgd, train
+from test_split import DATA, SIZE, Stream, samples_of
 
 KINDS = [kind for kind in DATA if kind != "one iterator"]
 
@@ -201,3 +201,11 @@ def test_finish_raises_if_nobody_can_train_on_the_rest_of_a_share(is_fixed):
         return raised.value.code
 
     assert in_threads(peer, places(2)) == ["SWARM_INCOMPLETE", None]
+
+
+def test_peers_that_read_a_stream_with_different_numbers_of_workers_are_refused():
+    def peer(workers, options):
+        loader = DataLoader(Stream(), 4, num_workers=workers)
+        return outcome_of(lambda: murmuration.join(mlp(), loader=loader, **options).finish())
+
+    assert all("the number of workers" in each for each in in_threads(peer, (0, 2), places(2)))

@@ -6,6 +6,7 @@ import { initializers, layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, onTestFinished, test } from 'vitest';
 import { BufferFile, fileStorage } from '../../loop/client/buffer-file.ts';
 import { listTensors } from '../../loop/client/loop-tensors.ts';
+import { requireRestorable } from '../../loop/client/optimizer-state.ts';
 import { useCpuBackend } from '../support/cpu-backend.ts';
 
 await useCpuBackend();
@@ -73,4 +74,9 @@ test('another optimizer starts afresh, and one that hides its state is left out'
   await first.file.save();
   expect(await (await open(folder, tf.train.momentum(0.1, 0.9))).model.optimizer.getWeights()).toHaveLength(1);
   expect(await (await open(folder, tf.train.adamax(0.1))).file.save()).toBeNull();
+});
+
+test('a run does not resume with an optimizer that hides its state', () => {
+  expect(() => requireRestorable(tf.train.adamax(0.1), 'state')).toThrow(/lacks the state of Adamax.*pass step/);
+  requireRestorable(tf.train.adam(0.1), 'state');
 });

@@ -167,7 +167,8 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
                 self.model, self._optimizer, swarm, options["step"], own_count, is_resumed
             )
         if fit is not None and self._split is not False and batches.holds_arrays(fit.epoch_iterator):
-            swarm._record_data(fit.epoch_iterator, batches.sample_count(fit.epoch_iterator))
+            source = fit.epoch_iterator
+            swarm._record_data(source, batches.sample_count(source), lambda: batches.sketch_of(source))
         if swarm.peers > 1 and self._split is not False:
             self._deal(swarm, fit and fit.epoch_iterator)
         if fit is not None and missed > 0 and self._split is not False:

@@ -14,6 +14,7 @@ from . import model_file
 from .backend import Backend, LoopArrays, Model
 from .buffer_file import BufferFile
 from .layout import Layout
+from .row_sketch import sketch_of_rows
 from .split import split
 from .weights import ArrayWeights
 
@@ -79,7 +80,8 @@ class ArraySwarm(Membership):
         """
         self._shares_data = True
         share = self._splitter.split(data, more, seed)
-        self._record_data(data, sample_count(data))
+        arrays = [data, *more] if isinstance(share, tuple) else [data]
+        self._record_data(data, sample_count(data), lambda: sketch_of_rows(arrays))
         return share
 
     def save(self, path: str | os.PathLike[str]) -> None:

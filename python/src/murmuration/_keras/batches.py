@@ -6,6 +6,8 @@ from typing import Any
 
 import keras
 
+from .._arrays.row_sketch import sketch_of_rows
+from .._core.data_record import Sketch
 from .._core.errors import MurmurationError
 
 
@@ -19,6 +21,10 @@ def sample_count(epoch_iterator: Any) -> int:
     if not adapter.num_batches or not adapter.batch_size:
         return 0
     return int((adapter.num_batches - 1) * adapter.batch_size + (adapter.partial_batch_size or adapter.batch_size))
+
+
+def sketch_of(epoch_iterator: Any) -> Sketch:
+    return sketch_of_rows(keras.tree.flatten(epoch_iterator.data_adapter._inputs))
 
 
 def deal(epoch_iterator: Any, shard: int, peers: int) -> None:

@@ -5,15 +5,16 @@ from typing import Any
 
 from .data_sketch import sketch_of, sketch_of_order
 from .sampler import shard_sampler_in
-from .split import inner_loader
+from .split import inner_loader, is_stream
 
 ORDER = "the order of its sampler (so the shares overlap, and miss some samples)"
+WORKERS = "the number of workers that read its stream (so the shares overlap, and miss some samples)"
 
 
 class DataCheck:
     def __init__(self, data: Any, share: Any, post: Callable[[dict[str, Any]], None]) -> None:
         self._post = post
-        self._sketch = sketch_of(data)
+        self._sketch = sketch_of(data) or _sketch_of_stream(inner_loader(data))
         self._sampler = shard_sampler_in(inner_loader(share))
         self._send(None)
 
@@ -27,3 +28,10 @@ class DataCheck:
         if (sketch := self._sketch) is not None:
             first = {"names": ORDER, "kinds": "fixed", "fields": order}
             self._post({**sketch, **{key: [value, *sketch[key]] for key, value in first.items()}})
+
+
+def _sketch_of_stream(loader: Any) -> dict[str, Any] | None:
+    """Each worker divides its own part of a stream among the peers. Reading samples here could use the stream up."""
+    if loader is None or not is_stream(loader):
+        return None
+    return {"samples": 0, "names": [WORKERS], "kinds": ["fixed"], "fields": [[1000 * max(1, loader.num_workers), 0]]}

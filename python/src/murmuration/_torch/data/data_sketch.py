@@ -14,6 +14,7 @@ import numpy as np
 import torch
 from torch.utils.data import DataLoader, IterableDataset, Subset
 
+from ..._core.projection import project
 from .sampler import ShardSampler, forked_generators, seed_host_generators
 from .split import inner_loader
 
@@ -64,7 +65,7 @@ def sketch_of(data: Any) -> dict[str, Any] | None:
 
 def sketch_of_order(indices: Sequence[Any]) -> list[int]:
     """Summarizes the first indices or batches of a sampler."""
-    return _project(np.concatenate([np.zeros(0), *(_numbers(part) for _, part in _parts_of(indices, ""))]))
+    return project(np.concatenate([np.zeros(0), *(_numbers(part) for _, part in _parts_of(indices, ""))]))
 
 
 class Rows:
@@ -86,7 +87,7 @@ def _sketch_indices(dataset: Any, loader: Any) -> dict[str, Field]:
     if subset is None and isinstance(sampler, ShardSampler):
         subset = sampler.sampler
     indices = getattr(subset, "indices", None)
-    return {} if indices is None else {INDICES: Field("fixed", _project(_numbers(indices)))}
+    return {} if indices is None else {INDICES: Field("fixed", project(_numbers(indices)))}
 
 
 def _subset_in(dataset: Any) -> Subset[Any] | None:
@@ -106,7 +107,7 @@ def _sketch_samples(dataset: Any, loader: Any) -> dict[str, Field]:
         is_random = not all(np.array_equal(each, reads[0]) for each in reads)
         kind = "inputs" if not LABELS.search(name) else "fixed" if all(len(each) == 1 for each in values) else "labels"
         kind = "fixed" if name in stored or _is_table(dataset) else kind
-        sketches[name] = Field(kind, None if is_random else _project(reads[0]))
+        sketches[name] = Field(kind, None if is_random else project(reads[0]))
     return sketches
 
 
@@ -211,9 +212,3 @@ def _numbers(value: Any) -> Any:
     except (TypeError, ValueError):
         return np.zeros(0)
     return np.nan_to_num(values[:: len(values) // MAX_VALUES + 1], posinf=0, neginf=0)
-
-
-def _project(values: Any) -> list[int]:
-    """Returns two random projections, in thousandths of the norm."""
-    directions = np.random.RandomState(0).standard_normal((2, len(values)))
-    return [round(1000 * each) for each in directions @ values / (np.linalg.norm(values) or 1)]
