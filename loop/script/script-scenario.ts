@@ -111,7 +111,8 @@ export function resolveScriptScenario(definition: ScriptScenarioDefinition): Scr
 
 /** Finds a script next to its scenario's file, unless the working folder has it. */
 export function besideScenario(definition: ScriptScenarioDefinition, file: string): ScriptScenarioDefinition {
-  const { command } = resolveScriptScenario(definition);
+  // The scenario is validated later, with all its overrides.
+  const { data: command = [] } = scriptScenarioSchema.shape.command.safeParse(definition.command);
   const index = scriptIndexIn(command);
   if (index < 0 || existsSync(command[index]!)) return definition;
   const beside = resolve(dirname(file), command[index]!);

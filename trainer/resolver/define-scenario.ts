@@ -65,12 +65,6 @@ export function resolveOverridden(definition: unknown): Scenario {
   return scenario;
 }
 
-/** Throws CONFIG_INVALID if a definition has a setting of another strategy, even if it is incomplete. */
-export function requireOwnExchange(definition: ScenarioDefinition): void {
-  const { data: exchange } = scenarioSchema.shape.exchange.safeParse(expandShorthands(definition).exchange);
-  if (exchange !== undefined) requireOwnSettings(exchange);
-}
-
 /** Replaces a task's name with its section, and methods with their names. Throws CONFIG_INVALID. */
 export function expandShorthands<T>(definition: T): T {
   const { task } = (definition ?? {}) as { task?: unknown };

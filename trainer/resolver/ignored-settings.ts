@@ -1,7 +1,12 @@
 /** Finds the settings of a scenario that have no effect on its run. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { exchangeConfigOf, foreignSettingError, foreignSettings } from '../../peer/strategies/exchange-settings.ts';
+import {
+  exchangeConfigOf,
+  foreignSettingError,
+  foreignSettings,
+  requireOwnSettings,
+} from '../../peer/strategies/exchange-settings.ts';
 import { DEFAULT_QUANTIZER, quantizerOf } from '../../src/compression/quantizers/quantizers.ts';
 import type { Override } from '../../src/config/overrides.ts';
 import { isGossip } from '../../src/config/swarm-config.ts';
@@ -14,7 +19,7 @@ import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
 import { compressorsOf } from './define-methods.ts';
-import type { Scenario } from './define-scenario.ts';
+import type { Scenario, ScenarioDefinition } from './define-scenario.ts';
 import { scenarioSchema } from './schema.ts';
 
 export interface IgnoredSettings {
@@ -63,6 +68,17 @@ export function requireEffect(scenario: Scenario, overrides: readonly Override[]
     const field = fields.find((each) => paths.some((path) => path.startsWith(`${each}.`)));
     if (field !== undefined) throw configError(field, `has no effect ${reason}`, 'remove its --set');
   }
+}
+
+/**
+ * Throws CONFIG_INVALID if the scenario itself has a setting of another strategy than its own. That is only worth a
+ * warning if an override has replaced the strategy.
+ */
+export function requireOwnExchange(changed: ScenarioDefinition, overrides: readonly Override[]): void {
+  const paths = overrides.map(({ path }) => path.join('.'));
+  const { data: exchange } = scenarioSchema.shape.exchange.safeParse(changed.exchange);
+  if (exchange === undefined || paths.includes('exchange.strategy')) return;
+  if (foreignSettings(exchange).some((field) => !paths.includes(`exchange.${field}`))) requireOwnSettings(exchange);
 }
 
 /** Returns one sentence for each reason. */

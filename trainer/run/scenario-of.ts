@@ -2,9 +2,8 @@ import type { Override } from '../../src/config/overrides.ts';
 import { configError } from '../../src/support/errors.ts';
 import { withDataPath } from '../resolver/data-defaults.ts';
 import type { Scenario, ScenarioDefinition } from '../resolver/define-scenario.ts';
-import { requireOwnExchange } from '../resolver/define-scenario.ts';
 import { withEpochsAsSamples } from '../resolver/epochs.ts';
-import { requireEffect } from '../resolver/ignored-settings.ts';
+import { requireEffect, requireOwnExchange } from '../resolver/ignored-settings.ts';
 import { loadScenario } from '../resolver/load.ts';
 import { applyOverrides, parseOverride } from '../resolver/overrides.ts';
 import { resolveScenarioForData } from '../resolver/resolve-for-data.ts';
@@ -48,8 +47,8 @@ export async function scenarioWithEpochs(
     const hint = 'pass a scenario with a command to murmur run, murmur compare or murmur launch';
     throw configError('command', problem, hint);
   }
-  requireOwnExchange(definition);
   const changed = applyOverrides(definition, overrides);
+  requireOwnExchange(changed, overrides);
   const placed = given.data === undefined ? changed : await withDataPath(changed, given.data);
   const scenario = await resolveScenarioForData(placed, process.cwd());
   // The scenario's own `processes` field is allowed, because it applies when the same scenario runs for real.

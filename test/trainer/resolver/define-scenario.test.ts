@@ -137,7 +137,7 @@ describe('a scenario', () => {
     ['a missing value', { limits: {} }, 'limits.samples', /got nothing/],
     ['no model', { model: 5 }, 'model', /a model name such as/],
   ])('with %s names the field', (_, fault, field, message) => {
-    const define = () => defineScenario({ ...least, ...fault } as never);
+    const define = () => resolveScenario({ ...least, ...fault } as never);
     expect(define).toThrow(message);
     expect(define).toThrow(
       expect.objectContaining({ failure: expect.objectContaining({ code: 'CONFIG_INVALID', field }) }),
@@ -153,12 +153,12 @@ describe('a scenario', () => {
       'zzzzzz: unknown in the scenario; use one of batchSize, learningRate, momentum, schedule',
     ],
   ])('with an unknown key names the nearest: %o', (fault, message) => {
-    expect(() => defineScenario({ ...least, ...fault } as never)).toThrow(message);
+    expect(() => resolveScenario({ ...least, ...fault } as never)).toThrow(message);
   });
 
   test('shows no more of a wrong value than a line holds', () => {
     const wrong = { ...least, seed: 'x'.repeat(10_000) } as never;
-    expect(() => defineScenario(wrong)).toThrow(/^.{1,300}$/);
+    expect(() => resolveScenario(wrong)).toThrow(/^.{1,300}$/);
   });
 
   test('that is none is refused', () => {

@@ -18,7 +18,7 @@ test('overriding either limit replaces the other', async () => {
 });
 
 test('a script that sets both is refused', () => {
-  expect(() => defineScenario({ ...base, limits: { epochs: 1, samples: 5 } })).toThrow(
+  expect(() => resolveScenario({ ...base, limits: { epochs: 1, samples: 5 } })).toThrow(
     /limits.epochs: cannot be combined/,
   );
 });
