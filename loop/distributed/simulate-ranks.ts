@@ -1,10 +1,10 @@
 import { mkdtempDisposable } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { machinesOf } from '../../src/config/simulation.ts';
 import { configError } from '../../src/support/errors.ts';
 import { interruptedEarly, type ScriptComponents, type ScriptRun } from '../script/script-run.ts';
 import { runNameOf } from '../script/script-scenario.ts';
+import { socketFolder } from '../script/socket-folder.ts';
 import { type ReplayInit, replayRanks } from './replay-ranks.ts';
 import { type RanksInit, runRanks, traceFileOf } from './run-ranks.ts';
 import { readTrace } from './trace.ts';
@@ -19,7 +19,7 @@ export async function simulateRanks(
     throw configError('simulation.faults', `${strategy} has only ${peers} ranks`, 'remove the faults of further peers');
   if (budget !== null)
     throw configError('budget', `${strategy} cannot keep a budget`, 'limit the simulated uplink instead');
-  await using folder = await mkdtempDisposable(join(tmpdir(), 'murmur-'));
+  await using folder = await mkdtempDisposable(join(socketFolder(), 'murmur-'));
   const copies = await runRanks(components, { ...init, seed: setup.seed }, folder.path).catch((error) =>
     Promise.reject(components.signal.aborted ? interruptedEarly() : error),
   );

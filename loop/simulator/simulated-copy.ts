@@ -1,6 +1,5 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { JOIN_HINT } from '../../runner/local/never-joined.ts';
@@ -11,10 +10,9 @@ import { Notifier } from '../../src/support/notifier.ts';
 import { failureLine } from '../process/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../process/simulator-proxy.ts';
 import { type Copy, type CopyInit, startCopy } from '../script/copy.ts';
+import { socketFolder } from '../script/socket-folder.ts';
 import { ClientConnection } from './client-connection.ts';
 
-/** The path of a Unix socket has at most 103 bytes. */
-const MAX_FOLDER_BYTES = 80;
 /** The user is told about a script that has been silent for this long. */
 const NOTICE_MS = 30_000;
 
@@ -114,10 +112,6 @@ export class SimulatedCopy {
     this.#connections.push(connection);
     this.#changes.notify();
   }
-}
-
-function socketFolder(): string {
-  return process.platform === 'win32' || Buffer.byteLength(tmpdir()) <= MAX_FOLDER_BYTES ? tmpdir() : '/tmp';
 }
 
 /** Kills a process. On Linux, that includes descendants outside its group, such as the workers of torchrun. */

@@ -20,6 +20,7 @@ def test_each_operation_is_timed_or_refused_by_name(tmp_path):
     summary, (printed,) = simulate(tmp_path, f"{LINK} --strategy=distributed", SCRIPTS / "operations.py")
     names = ["recv without src", "monitored_barrier", "an operation on a sparse tensor", "Work.is_completed"]
     assert [each.partition("cannot time ")[2].partition(";")[0] for each in printed["refusals"]] == names
+    assert printed["ports"] == []
     assert summary["peers"][0]["finalScores"] == {"chained": 0, "total": 4}
     assert [each["samples"] for each in summary["peers"]] == [1, 1]
     assert summary["trainingSeconds"] == pytest.approx(2.1, abs=0.01)

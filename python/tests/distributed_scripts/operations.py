@@ -2,6 +2,7 @@
 
 import json
 
+import psutil
 import torch
 import torch.distributed as dist
 from torch.distributed.fsdp import fully_shard
@@ -60,6 +61,7 @@ def refusal_of(call):
 
 pending = dist.barrier(async_op=True)
 calls = [lambda: dist.recv(own), dist.monitored_barrier, lambda: dist.all_reduce(own.to_sparse()), pending.is_completed]
-print(json.dumps({"refusals": [refusal_of(each) for each in calls]}))
+ports = [each.laddr.port for each in psutil.Process().net_connections("inet")]
+print(json.dumps({"refusals": [refusal_of(each) for each in calls], "ports": ports}))
 pending.wait()
 dist.destroy_process_group()

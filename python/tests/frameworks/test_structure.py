@@ -23,7 +23,6 @@ def test_the_package_and_its_core_load_no_framework():
         ("torch.optim", "Optimizer", "profile_hook_step", "step_counter.py"),
         ("torch.distributed.tensor", "DTensor", "__create_chunk_list__", "model_tensor.py"),
         ("torch.distributed", "distributed_c10d", "_new_process_group_helper", "process_group.py"),
-        ("torch.distributed", "ProcessGroupGloo", "_Options", "process_group.py"),
         ("torch.distributed.fsdp", "FSDPModule", "reshard", "model.py"),
         ("transformers", "Trainer", "_evaluate", "trainer_hooks.py"),
         ("transformers", "Trainer", "_run_epoch", "trainer_hooks.py"),

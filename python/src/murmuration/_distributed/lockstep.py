@@ -40,13 +40,13 @@ class Lockstep:
         return len(set(self.share(digest_of(tensors)))) == 1
 
     def mean(self, own: Tensor) -> Tensor:
-        mean: Tensor = own / self._group.size()
-        self._group.allreduce([mean]).wait()
+        mean: Tensor = own / self._group.size
+        self._group.start("allreduce", mean)()
         return mean
 
     def _gather(self, own: Tensor) -> list[Tensor]:
-        gathered = [torch.empty_like(own) for _ in range(self._group.size())]
-        self._group.allgather([gathered], [own]).wait()
+        gathered = [torch.empty_like(own) for _ in range(self._group.size)]
+        self._group.start("allgather", gathered, own)()
         return gathered
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
+import torch
 from torch import Tensor
 
 Description = dict[str, Any]
@@ -16,8 +17,12 @@ def _bytes(tensors: Any) -> int:
     return tensors.nbytes
 
 
-def _root(options: Any) -> int:
+def root_of(options: Any) -> int:
     return int(options if isinstance(options, int) else options.rootRank)
+
+
+def rows_by_rank(tensor: Tensor, splits: list[int], size: int) -> list[Tensor]:
+    return list(torch.split(tensor, splits) if splits else tensor.tensor_split(size))
 
 
 def _all_reduce(_: int, tensors: Any, *__: Any) -> Description:
@@ -33,13 +38,12 @@ def _reduce_scatter(_: int, __: Any, inputs: Any, *___: Any) -> Description:
 
 
 def _all_to_all_single(size: int, _: Tensor, tensor: Tensor, __: Any, splits: list[int], *___: Any) -> Description:
-    parts = tensor.split(splits) if splits else tensor.tensor_split(size)  # type: ignore[no-untyped-call]
-    return {"name": "all_to_all", "parts": list(map(_bytes, parts))}
+    return {"name": "all_to_all", "parts": list(map(_bytes, rows_by_rank(tensor, splits, size)))}
 
 
 def _rooted(name: str, position: int) -> Callable[..., Description]:
     """`position` is that of the argument with the tensors of one rank. The options are the last one."""
-    return lambda _, *arguments: {"name": name, "bytes": _bytes(arguments[position]), "root": _root(arguments[-1])}
+    return lambda _, *arguments: {"name": name, "bytes": _bytes(arguments[position]), "root": root_of(arguments[-1])}
 
 
 def _paired(name: str) -> Callable[..., Description]:

@@ -1,10 +1,10 @@
-"""A `torch.distributed` backend. Gloo moves the real tensors over loopback, and each operation is reported."""
+"""A `torch.distributed` backend. It moves the real tensors, and reports each operation."""
 
 import functools
 import inspect
 import itertools
 from collections.abc import Callable, Iterator
-from typing import Any, NoReturn
+from typing import Any, ClassVar, NoReturn
 
 import torch
 import torch.distributed as dist
@@ -12,7 +12,9 @@ from torch._C._distributed_c10d import FileStore, Store
 from torch.distributed import distributed_c10d
 
 from . import trace
+from .mailbox import Mailbox
 from .operations import REFUSED, TIMED, refusal
+from .untimed_group import UntimedGroup
 from .work import SimulatedWork
 
 BACKEND = "simulated"
@@ -22,15 +24,20 @@ _stores = itertools.count()
 
 
 class SimulatedGroup(dist.ProcessGroup):
-    untimed: Any
+    _mailbox: ClassVar[Mailbox | None] = None
+    """All groups share it. The first one has all ranks."""
+
+    untimed: UntimedGroup
     """The group that moves the tensors. What is sent through it directly takes no virtual time."""
 
     def __init__(self, options: Any, _: object) -> None:
         rank, size = options.group_rank, options.group_size
         super().__init__(rank, size)
         self._name = str(options.group_id)
-        self.untimed = _gloo_on_loopback(options.store, rank, size, options.timeout)
-        trace.record("group", group=self._name, ranks=options.global_ranks_in_group or list(range(size)))
+        ranks = options.global_ranks_in_group or list(range(size))
+        SimulatedGroup._mailbox = SimulatedGroup._mailbox or Mailbox(options.store)
+        self.untimed = UntimedGroup(SimulatedGroup._mailbox, self._name, ranks, rank)
+        trace.record("group", group=self._name, ranks=ranks)
 
     def getBackendName(self) -> str:
         return BACKEND
@@ -42,17 +49,17 @@ class SimulatedGroup(dist.ProcessGroup):
         self._name = name
 
     def _get_backend(self, device: torch.device) -> Any:
-        """PyTorch asks a backend what it supports. Gloo itself would let messages pass unreported."""
+        """PyTorch asks a backend what it supports."""
         return self
 
     def _issue(self, method: str, *arguments: Any, **options: Any) -> dist.Work:
         description = TIMED[method](self.size(), *arguments, *options.values())
-        real = getattr(self.untimed, method)(*arguments, **options)
+        wait = self.untimed.start(method, *arguments, *options.values())
         operation, node = next(_operations), torch._C._current_autograd_node()
         hook = None if node is None else id(node)
         trace.record("operation", id=operation, group=self._name, hook=hook, **description)
         result = arguments[0] if arguments and method != "barrier" else []
-        return SimulatedWork(real, operation, [result] if isinstance(result, torch.Tensor) else result)
+        return SimulatedWork(wait, operation, [result] if isinstance(result, torch.Tensor) else result)
 
 
 def _timed(method: str) -> Callable[..., dist.Work]:
@@ -94,14 +101,3 @@ def _rendezvous(_: str, rank: int = -1, size: int = -1, **__: Any) -> Iterator[t
         problem = f"this process is rank {own_rank} of {own_size}, but the script asks for rank {rank} of {size}"
         raise ValueError(f"{problem}; take both from RANK and WORLD_SIZE, and start no other ranks")
     yield FileStore(str(trace.folder() / f"store-{next(_stores)}"), own_size), own_rank, own_size
-
-
-def _gloo_on_loopback(store: Store, rank: int, size: int, timeout: Any) -> dist.ProcessGroup:
-    gloo: Any = dist.ProcessGroupGloo
-    options = gloo._Options()
-    options._devices, options._timeout = [gloo.create_device(hostname="127.0.0.1")], timeout
-    group, backend = dist.ProcessGroup(store, rank, size), gloo(store, rank, size, options)
-    group._set_default_backend(dist.ProcessGroup.BackendType.GLOO)
-    for device in ("cpu", "cuda"):
-        group._register_backend(torch.device(device), dist.ProcessGroup.BackendType.GLOO, backend)
-    return group

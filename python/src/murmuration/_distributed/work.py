@@ -27,9 +27,9 @@ def _wait_for(operations: list[int]) -> None:
 
 
 class SimulatedWork(dist.Work):
-    def __init__(self, real: dist.Work, operation: int, result: Any) -> None:
+    def __init__(self, wait: Callable[[], object], operation: int, result: Any) -> None:
         super().__init__()
-        self._real: dist.Work | None = real
+        self._wait: Callable[[], object] | None = wait
         self._operation, self._result = operation, result
         if _callbacks.issued is not None:
             _callbacks.issued.append(operation)
@@ -51,10 +51,10 @@ class SimulatedWork(dist.Work):
         raise refusal("Work.is_completed", "call wait after a fixed number of steps")
 
     def _complete(self) -> None:
-        # A second wait for a send or a recv of Gloo would never return.
-        real, self._real = self._real, None
-        if real is not None:
-            real.wait()
+        # A second wait for a recv would overwrite its tensor.
+        wait, self._wait = self._wait, None
+        if wait is not None:
+            wait()
 
 
 class _Future(torch.futures.Future[Any]):
