@@ -9,5 +9,5 @@ export default defineScenario({
   training: { batchSize: 64, learningRate: 0.05, schedule: 'cosine' },
   evaluation: { everySamples: 40_000 },
   target: { value: 0.6 },
-  limits: { samples: 1_000_000, seconds: 900 },
+  limits: { samples: 1_000_000 },
 });

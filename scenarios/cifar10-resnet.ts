@@ -8,5 +8,5 @@ export default defineScenario({
   model: 'resnet-20',
   data: { kind: 'cifar10', augment: true },
   target: { value: 0.9 },
-  limits: { samples: 3_000_000, seconds: 86_400 },
+  limits: { samples: 3_000_000 },
 });

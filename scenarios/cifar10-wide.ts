@@ -11,5 +11,5 @@ export default defineScenario({
   // Evaluating 1,000 images takes seconds.
   evaluation: { everySamples: 40_000, samples: 1_000 },
   target: { value: 0.9 },
-  limits: { samples: 450_000, seconds: 7_200 },
+  limits: { samples: 450_000 },
 });

@@ -14,5 +14,5 @@ export default defineScenario({
   // The lists are assigned to the peers round-robin.
   compression: { enabled: true, density: [0.5, 0.25, 0.2, 0.25], levels: [255, 16, 16, 32] },
   target: { value: 0.95 },
-  limits: { samples: 240_000, seconds: 300 },
+  limits: { samples: 240_000 },
 });

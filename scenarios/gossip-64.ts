@@ -11,5 +11,5 @@ export default defineScenario({
   // All peers evaluate on the same few cores.
   evaluation: { everySamples: 60_000, samples: 512 },
   target: { value: 0.95 },
-  limits: { samples: 800_000, seconds: 1_200 },
+  limits: { samples: 800_000 },
 });

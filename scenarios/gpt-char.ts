@@ -9,5 +9,5 @@ export default defineScenario({
   training: { learningRate: 0.004 },
   evaluation: { samples: 256 },
   target: { metric: 'loss', value: 1.78 },
-  limits: { samples: 96_000, seconds: 14_400 },
+  limits: { samples: 96_000 },
 });

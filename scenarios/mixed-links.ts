@@ -9,6 +9,6 @@ export default defineScenario({
   data: { kind: 'digits', train: 40_000, test: 4_000 },
   training: { batchSize: 32 },
   target: { value: 0.95 },
-  limits: { samples: 200_000, seconds: 300 },
+  limits: { samples: 200_000 },
   simulation: { links: { uplinkMbits: [40, 20, 10], downlinkMbits: [40, 20, 10], latencyMs: 20, jitterMs: 5 } },
 });

@@ -10,5 +10,5 @@ export default defineScenario({
   training: { learningRate: 0.004 },
   compression: { enabled: true, density: 0.5, levels: 17, quantizer: 'uniform' },
   evaluation: { samples: 256 },
-  limits: { samples: 96_000, seconds: 14_400 },
+  limits: { samples: 96_000 },
 });

@@ -10,6 +10,6 @@ export default defineScenario({
   data: { kind: 'digits', train: 40_000, test: 4_000 },
   training: { batchSize: 32, learningRate: 0.2 },
   target: { value: 0.95 },
-  limits: { samples: 200_000, seconds: 300 },
+  limits: { samples: 200_000 },
   control: 'none',
 });

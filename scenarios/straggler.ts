@@ -9,6 +9,6 @@ export default defineScenario({
   data: { kind: 'digits', train: 40_000, test: 4_000 },
   training: { batchSize: 32 },
   target: { value: 0.94 },
-  limits: { samples: 200_000, seconds: 300 },
+  limits: { samples: 200_000 },
   simulation: { step: { slowness: [1, 1, 1, 1, 1, 1, 1, 5] } },
 });

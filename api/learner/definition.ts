@@ -37,7 +37,7 @@ export interface SwarmDefinition {
   readonly peers: number;
   /** Samples in one optimizer step of one peer. */
   readonly batchSize: number;
-  /** The run stops after this many samples of all peers together, or after this many seconds (default: 3600). */
+  /** The run stops after this many samples of all peers together, or after this many seconds (default: no time limit). */
   readonly limits: { readonly samples: number; readonly seconds?: number };
   /** The run stops early once most peers reach this score. By default it trains to its limits. */
   readonly target?: Goal;
@@ -75,7 +75,7 @@ export function resolveSwarm({ tensors, shapes = {}, createLearner, ...given }: 
   const withDefaults = {
     seed: 1,
     ...given,
-    limits: { seconds: 3600, ...given.limits },
+    limits: { ...given.limits, seconds: given.limits?.seconds ?? null },
     target: { metric: 'loss', value: 0, replicaBytes: null, ...given.target },
     exchange: { ...given.exchange, strategy: given.exchange?.strategy ?? defaultExchange.strategy },
   };

@@ -87,7 +87,7 @@ export class DefaultRounds implements Rounds {
     this.engine = engine;
     this.#learner = learner;
     this.#config = config;
-    const dueMs = clock.nowMs() + 1000 * config.limits.seconds;
+    const dueMs = clock.nowMs() + 1000 * (config.limits.seconds ?? Number.POSITIVE_INFINITY);
     this.#leftMs = () => Math.max(0, dueMs - clock.nowMs());
     this.#progress = progress;
     this.#partitions = partitions;

@@ -10,9 +10,10 @@ export class TimeLimit {
   readonly #timers: (() => void)[] = [];
   #startMs = 0;
 
-  constructor(clock: Clock, seconds: number) {
+  /** @param seconds Null for no limit. */
+  constructor(clock: Clock, seconds: number | null) {
     this.#clock = clock;
-    this.#limitMs = 1000 * seconds;
+    this.#limitMs = 1000 * (seconds ?? Number.POSITIVE_INFINITY);
   }
 
   /** Aborts when the run's time is up. */
@@ -31,12 +32,10 @@ export class TimeLimit {
 
   start(): void {
     this.#startMs = this.#clock.nowMs();
-    this.#timers.push(
-      this.#clock.after(this.#limitMs, () => {
-        this.#reached.abort();
-        this.#outlived.abort();
-      }),
-    );
+    this.#after(this.#limitMs, () => {
+      this.#reached.abort();
+      this.#outlived.abort();
+    });
   }
 
   /** Adds the time of the peer's earlier processes. */
@@ -44,7 +43,7 @@ export class TimeLimit {
     this.#startMs -= earlierMs;
     const leftMs = this.#limitMs - this.elapsedMs;
     if (leftMs <= 0) this.#reached.abort();
-    else this.#timers.push(this.#clock.after(leftMs, () => this.#reached.abort()));
+    else this.#after(leftMs, () => this.#reached.abort());
   }
 
   /** Ends the run once any peer's time is up, because this one may have joined late, or have been down for a while. */
@@ -54,5 +53,9 @@ export class TimeLimit {
 
   stop(): void {
     for (const cancel of this.#timers) cancel();
+  }
+
+  #after(delayMs: number, action: () => void): void {
+    if (Number.isFinite(delayMs)) this.#timers.push(this.#clock.after(delayMs, action));
   }
 }

@@ -66,6 +66,12 @@ export interface ProcessEnd {
   readonly signal: string | null;
 }
 
+/**
+ * Why training ended: the `target` was reached, all `samples` were trained on, the time limit in `seconds` came first, a
+ * signal `asked` for it, or a user's own loop was `done`.
+ */
+export type StopReason = 'target' | 'samples' | 'seconds' | 'asked' | 'done';
+
 /** The state of one peer, accumulated from its events. */
 export interface PeerMetrics {
   readonly index: number;
@@ -105,6 +111,8 @@ export interface PeerMetrics {
   /** When this peer started and stopped training, in milliseconds since the epoch. */
   trainingFromMs: number | null;
   trainingToMs: number | null;
+  /** Null while it trains, or if it has crashed. */
+  stopReason: StopReason | null;
   readonly evaluations: Series<EvaluationPoint>;
   /** What a user's own training loop logged, by name. */
   readonly logged: Map<string, LoggedCurve>;
@@ -226,12 +234,13 @@ export class RunMetrics implements EventSink {
         break;
       case 'finishing':
         peer.trainingToMs = event.atMs;
+        peer.stopReason = event.reason;
         break;
       case 'warning':
         this.warnings.add(event, index);
         // The peer has stopped permanently. A simulated peer has no process exit that would show this.
         if (event.code === 'TRAINING_DIVERGED') this.exited(index, { code: null, signal: null });
-        if (event.code === 'TARGET_LOST') peer.trainingToMs = null;
+        if (event.code === 'TARGET_LOST') peer.trainingToMs = peer.stopReason = null;
         break;
       case 'finished':
         this.finishedAtMs = event.atMs;
@@ -345,6 +354,7 @@ function newPeer(index: number): PeerMetrics {
     outlived: false,
     trainingFromMs: null,
     trainingToMs: null,
+    stopReason: null,
     evaluations: new Series<EvaluationPoint>(),
     logged: new Map(),
     finalScores: new Map(),
@@ -377,6 +387,7 @@ function noteStart(peer: PeerMetrics, shard: number | null): void {
   peer.exit = null;
   peer.outlived = false;
   peer.trainingToMs = null;
+  peer.stopReason = null;
 }
 
 function setScores(peer: PeerMetrics, { accuracy, loss, error }: ReportedScores): void {

@@ -12,6 +12,8 @@ import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { VirtualClock } from '../../src/system/virtual-clock.ts';
+import { StallWatch } from '../events/stall-watch.ts';
+import { longestBusyMs } from './busy-time.ts';
 import { type FaultPlan, machineCount, runUnderFaults } from './run-under-faults.ts';
 import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
 import { type PeerWatch, VirtualPeer } from './virtual-peer.ts';
@@ -34,8 +36,8 @@ export interface VirtualSwarmInit extends FaultPlan {
   readonly keepsEvents?: boolean;
   /** Defaults to a new clock that starts at `START_MS`. */
   readonly clock?: VirtualClock;
-  /** The virtual time after which the simulation throws TIMED_OUT. Unlimited by default. */
-  readonly limitMs?: number;
+  /** The virtual time after which the simulation throws TIMED_OUT. A run without a time limit throws it once it is stuck. */
+  readonly limitMs?: number | undefined;
   /** Aborts the simulation, which then throws the signal's reason. */
   readonly signal?: AbortSignal;
   /** See `VirtualPeerInit`. */
@@ -70,7 +72,11 @@ export async function runVirtualPeers(trainers: VirtualTrainers, init: VirtualSw
   const readStatus = sharedStatuses();
   const incarnations = random.fork('incarnations');
   const events: PeerEvent[] = [];
+  const stalled = Promise.withResolvers<never>();
+  const busyMs = longestBusyMs(init);
+  using stall = config.limits.seconds === null ? new StallWatch(clock, () => busyMs, stalled.reject) : null;
   const emit = (event: PeerEvent) => {
+    stall?.record(event);
     if (init.keepsEvents !== false) events.push(event);
     init.onEvent?.(event);
     init.trace?.(event.peer, textOf(event));
@@ -92,7 +98,7 @@ export async function runVirtualPeers(trainers: VirtualTrainers, init: VirtualSw
     return true;
   };
   const running = runUnderFaults({ clock, hub, machines: peers, planned: config.peers, tolerates }, init);
-  const finishers = await clock.run(Promise.race([running, rejectOnAbort(init.signal)]), init.limitMs);
+  const finishers = await clock.run(Promise.race([running, stalled.promise, rejectOnAbort(init.signal)]), init.limitMs);
   if (finishers.length === 0 && divergences.length > 0) throw divergences[0];
   return {
     events,

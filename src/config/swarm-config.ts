@@ -11,6 +11,8 @@ export const MAX_PEERS = 4096;
 export const MAX_DIRECT_PEERS = 16;
 /** Maximum feeds per peer in gossip. With eight, a swarm of 1,000 peers has a diameter of at most 12 hops. */
 export const MAX_FEEDS = 8;
+/** Maximum number of steps in a round with a pinned plan. */
+export const MAX_LOCAL_STEPS = 10_000;
 /** Maximum number of partitions. With more, the smallest model would have empty partitions. */
 export const MAX_PARTITIONS = 65_536;
 /** Minimum bandwidth budget. Status messages and acknowledgments need this much even if nothing is published. */
@@ -25,7 +27,7 @@ export const exchangeSchema = z.strictObject({
   /** Average upload limit per peer across all protocols, with `adaptive`. Null means the link's capacity. */
   budgetBytesPerSecond: z.number().min(MIN_BUDGET_BYTES_PER_SECOND).max(1e12).nullable(),
   /** H: number of minibatches per round. */
-  localSteps: z.number().int().min(1).max(10_000),
+  localSteps: z.number().int().min(1).max(MAX_LOCAL_STEPS),
   /** p: number of slices of the parameter vector. Each round publishes one slice. */
   partitions: z.number().int().min(1).max(MAX_PARTITIONS),
   /** d: fraction of a partition's entries that an update contains. */
@@ -75,11 +77,12 @@ export const targetSchema = z
 export const limitsSchema = z.strictObject({
   /** The run stops after the swarm has trained on this many samples. Schedules also end at this point. */
   samples: count,
-  /** The run stops after this many seconds. */
+  /** The run stops after this many seconds. Null means no time limit. */
   seconds: z
     .number()
     .gt(0)
-    .max(30 * 86_400),
+    .max(30 * 86_400)
+    .nullable(),
 });
 
 /** What the engine runs with: a manifest's `exchange`, completed by its strategy. */

@@ -28,7 +28,7 @@ export async function attempt(
   const note = (checker: string, problems: Iterable<string>) => {
     for (const problem of problems) if (!violations.has(checker)) violations.set(checker, { checker, problem });
   };
-  const limitMs = 1000 * init.manifest.limits.seconds + GRACE_MS;
+  const limitMs = 1000 * init.manifest.limits.seconds! + GRACE_MS;
   let peers: readonly VirtualPeer[] = [];
   const sight = (): SwarmState => ({ peers: peers.flatMap((peer) => watch.sightOf(peer)), published });
   const look = () => {

@@ -49,7 +49,7 @@ export function trainerRunOf(
     samplesPerStep,
     learningRate: training.learningRate,
     learningRates: [],
-    isCutShort: run.total.seconds + loadingSeconds >= limits.seconds,
+    isCutShort: limits.seconds !== null && run.total.seconds + loadingSeconds >= limits.seconds,
     isOneRound: round > 1 && limits.samples <= round * samplesPerStep,
     ...(trained > MAX_OVERRUN * limits.samples && {
       trainedLength: Number((trained / samplesPerLength).toPrecision(3)),

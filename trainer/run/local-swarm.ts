@@ -136,9 +136,10 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
       { signal: 'SIGKILL', waitMs: FINISH_TIMEOUT_MS - acknowledgeMs, sparesFinishing: true },
     ];
     this.#supervisor = new Supervisor(components, this);
-    this.#deadline = new RunDeadline(components.clock, init.manifest, () =>
-      this.#end({ kind: 'overdue', unfinished: this.#unfinished() }),
-    );
+    this.#deadline = new RunDeadline(components.clock, init.manifest, {
+      onExpiry: () => this.#end({ kind: 'overdue', unfinished: this.#unfinished() }),
+      onStall: (error) => this.#end({ kind: 'failed', error }),
+    });
   }
 
   async run(): Promise<SwarmEnding> {

@@ -1,4 +1,7 @@
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { exchangeConfigOf } from '../../peer/strategies/exchange-settings.ts';
+import { StallWatch } from '../../runner/events/stall-watch.ts';
+import type { MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Manifest } from '../manifest.ts';
 
@@ -13,12 +16,22 @@ const GRACE_MS_PER_PEER = 4_000;
  * both its model file and its local weights, which takes three minutes for four ResNet peers on two cores.
  */
 const GRACE_EVALUATIONS = 4;
+/** A round shows no progress until it ends, and each of its steps may take this long. */
+const SLOWEST_STEP_MS = 60_000;
 
-/** Expires if peers are still running well after their run should have ended. */
+export interface DeadlineHandlers {
+  /** Peers are still running well after their run should have ended. */
+  onExpiry(): void;
+  /** A run without a time limit is stuck. */
+  onStall(error: MurmurError): void;
+}
+
+/** Keeps a local run from going on forever. */
 export class RunDeadline {
   /** Whether a peer is finishing because the swarm has reached its target or its sample limit. */
   isOver = false;
-  cancel = (): void => {};
+  #cancelExpiry = (): void => {};
+  readonly #stall: StallWatch | null;
   readonly #clock: Clock;
   readonly #manifest: Manifest;
   readonly #onExpiry: () => void;
@@ -29,13 +42,17 @@ export class RunDeadline {
   /** When the time limit of the last peer to start expires. */
   #dueMs = 0;
 
-  constructor(clock: Clock, manifest: Manifest, onExpiry: () => void) {
+  constructor(clock: Clock, manifest: Manifest, { onExpiry, onStall }: DeadlineHandlers) {
     this.#clock = clock;
     this.#manifest = manifest;
     this.#onExpiry = onExpiry;
+    const { localSteps } = exchangeConfigOf(manifest.exchange);
+    const busyMs = () => SLOWEST_STEP_MS * localSteps + GRACE_EVALUATIONS * this.#evaluationMs;
+    this.#stall = manifest.limits.seconds === null ? new StallWatch(clock, busyMs, onStall) : null;
   }
 
   record(event: PeerEvent): void {
+    this.#stall?.record(event);
     if (event.type === 'listening') this.restart();
     if (event.type === 'ready')
       this.#testSetRatio = Math.max(1, (event.testSamples ?? 0) / this.#manifest.evaluation.samples);
@@ -51,7 +68,7 @@ export class RunDeadline {
 
   /** Restarts the time limit. Each peer counts from its own start, which can be long after the first on a busy machine. */
   restart(): void {
-    this.#dueMs = this.#clock.nowMs() + 1000 * this.#manifest.limits.seconds;
+    this.#dueMs = this.#clock.nowMs() + 1000 * (this.#manifest.limits.seconds ?? Number.POSITIVE_INFINITY);
     this.extend();
   }
 
@@ -59,7 +76,12 @@ export class RunDeadline {
   extend(): void {
     const leftMs = this.isOver ? 0 : Math.max(0, this.#dueMs - this.#clock.nowMs());
     const graceMs = GRACE_MS + GRACE_MS_PER_PEER * this.#manifest.peers + GRACE_EVALUATIONS * this.#evaluationMs;
-    this.cancel();
-    this.cancel = this.#clock.after(leftMs + graceMs, this.#onExpiry);
+    this.#cancelExpiry();
+    if (Number.isFinite(leftMs)) this.#cancelExpiry = this.#clock.after(leftMs + graceMs, this.#onExpiry);
+  }
+
+  cancel(): void {
+    this.#cancelExpiry();
+    this.#stall?.[Symbol.dispose]();
   }
 }

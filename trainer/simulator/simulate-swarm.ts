@@ -63,6 +63,7 @@ async function simulate(
   try {
     if (ms === 'measured')
       await replaceSettings(folder, SIMULATION_FILE, { ...simulation, step: { ...simulation.step, ms: stepMs } });
+    const { seconds } = manifest.limits;
     const lastMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
     const startMs = time.nowMs();
     const skipped = new Set(simulation.faults);
@@ -82,7 +83,7 @@ async function simulate(
         evaluationMs: simulation.evaluationMs,
         slowness: typeof slowness === 'number' ? [slowness] : slowness,
       },
-      limitMs: lastMs + 1000 * manifest.limits.seconds + GRACE_MS,
+      limitMs: seconds === null ? undefined : lastMs + 1000 * seconds + GRACE_MS,
       signal: interrupt,
       keepsEvents: false,
       // The path is relative to the run's folder, so that runs with the same seed write identical files.

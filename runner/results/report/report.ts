@@ -15,6 +15,8 @@ import { throughputFigure } from './plots/throughput.ts';
 import { trafficFigures } from './plots/traffic.ts';
 import { workSection } from './work-section.ts';
 
+const CUT_SHORT = ' <span class="bad">(cut short by its time limit)</span>';
+
 /** Renders a run as one self-contained HTML page, with inline SVG plots and no scripts or external resources. */
 export async function renderReport(run: FinishedRun): Promise<string> {
   const { workload, summary, remarks } = run;
@@ -22,7 +24,7 @@ export async function renderReport(run: FinishedRun): Promise<string> {
   const { shown, diagnostic } = await runFigures(run);
   return page(
     `${summary.scenario}: training report`,
-    `<h1>${escapeHtml(summary.scenario)}${verdict(summary)}</h1>
+    `<h1>${escapeHtml(summary.scenario)}${verdict(summary)}${summary.stopReason === 'seconds' ? CUT_SHORT : ''}</h1>
 <p>${escapeHtml(runDescription(run))}</p>
 ${warningList(warningLines(summary.warningMessages).map(([, text]) => text))}
 ${definitionList('facts results', resultLines(run))}

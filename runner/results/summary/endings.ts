@@ -1,5 +1,5 @@
 import type { PeerReport } from '../../../peer/events/events.ts';
-import type { PeerMetrics } from '../../events/run-metrics.ts';
+import type { PeerMetrics, StopReason } from '../../events/run-metrics.ts';
 
 /**
  * How a peer's run ended: it `finished` with the other peers, `left` cleanly while they kept training, or was `lost`,
@@ -11,6 +11,15 @@ export type PeerEnding = 'finished' | 'left' | 'lost';
 export function endingOf({ report, outlived, exit }: PeerMetrics): PeerEnding | null {
   if (report !== null) return outlived || report.model === 'own' ? 'left' : 'finished';
   return exit === null ? null : 'lost';
+}
+
+/** A single peer may be stopped, or run out of time just before it sees that the work is done. */
+const STOP_REASONS: readonly StopReason[] = ['target', 'samples', 'done', 'seconds', 'asked'];
+
+/** Returns why a run's training ended, or null if it has not, or if all peers have crashed. */
+export function stopReasonOf(peers: readonly PeerMetrics[]): StopReason | null {
+  const stayed = peers.filter(({ outlived }) => !outlived);
+  return STOP_REASONS.find((reason) => stayed.some(({ stopReason }) => stopReason === reason)) ?? null;
 }
 
 export interface ModelAgreement {

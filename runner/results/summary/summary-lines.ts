@@ -62,6 +62,7 @@ export function timeLines({ workload, summary }: SummarizedRun): SummaryLine[] {
     const scope = summary.lacksEarlierLogs ? ', in these logs' : '';
     lines.push(['training time', `${formatSeconds(trainingSeconds)} for ${work}${scope}`]);
   }
+  lines.push(...stopLines({ workload, summary }));
   if (startupSeconds !== null)
     lines.push(['startup', `${formatSeconds(startupSeconds)} before the first step, not counted`]);
   if (summary.lacksEarlierLogs) lines.push(['resumed', 'from earlier training whose logs are missing']);
@@ -85,6 +86,23 @@ export function detailLines({ workload, summary }: SummarizedRun): SummaryLine[]
     lines.push(['uncompressed', `${ring} (${formatRatio(ringEquivalent / wireSent)} times as much)`]);
   }
   return [...lines, ...earlyExitLines(summary), ...consistencyLines(summary), ...workload.linesOf(summary).details];
+}
+
+/** A user's own loop decides by itself when it ends. */
+function stopLines({ workload, summary }: SummarizedRun): SummaryLine[] {
+  const { limits } = workload.outline;
+  const { stopReason, lacksEarlierLogs, missingLogs, trainingSamples } = summary;
+  if (limits === undefined || stopReason === null || stopReason === 'done') return [];
+  const all = formatQuantity(limits.samples, 'sample');
+  const isCounted = !lacksEarlierLogs && missingLogs === 0 && trainingSamples < limits.samples;
+  const early = isCounted ? `after only ${formatCount(trainingSamples)} of ${all}` : `before its ${all}`;
+  const texts = {
+    target: 'at the target',
+    samples: `after all ${all}`,
+    seconds: `at the time limit, ${early}; raise or remove limits.seconds to train on all`,
+    asked: `on request, ${early}`,
+  };
+  return [['ended', texts[stopReason]]];
 }
 
 function loggedPeersText({ peers, missingLogs }: RunSummary): string {

@@ -1,10 +1,16 @@
 import type { Footprint, Limit, PeerReport, Quantiles } from '../../../peer/events/events.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { MemoryUse } from '../../../src/system/process-memory.ts';
-import { appliedShare, type PeerMetrics, type ProcessEnd, type RunMetrics } from '../../events/run-metrics.ts';
+import {
+  appliedShare,
+  type PeerMetrics,
+  type ProcessEnd,
+  type RunMetrics,
+  type StopReason,
+} from '../../events/run-metrics.ts';
 import type { RunWarning } from '../../events/run-warnings.ts';
 import { sum } from '../report/over-peers.ts';
-import { agreement, endingOf, type PeerEnding, updatesIn } from './endings.ts';
+import { agreement, endingOf, type PeerEnding, stopReasonOf, updatesIn } from './endings.ts';
 import type { Milestone } from './time-to-target.ts';
 import { costToReach } from './time-to-target.ts';
 import { addWireBytes, type WireBytes, wireBytes } from './wire-bytes.ts';
@@ -94,6 +100,8 @@ export interface RunSummary {
   readonly warnings: readonly string[];
   /** Those warnings with their messages and peers. */
   readonly warningMessages: readonly RunWarning[];
+  /** With `seconds` or `asked`, the run has not done all of its work. Null if no peer has trained to an end. */
+  readonly stopReason: StopReason | null;
   /** Null if the run has no target. */
   readonly converged: boolean | null;
   /** The time that the swarm had trained when it reached the target, over all launches. It excludes startup and pauses. */
@@ -169,6 +177,7 @@ export function summarizeRun(
     backend: backends.size > 0 ? [...backends].join(', ') : null,
     warnings: warnings.codes(),
     warningMessages: warnings.list(),
+    stopReason: stopReasonOf(peers),
     converged: reached === undefined ? null : reached !== null,
     timeToTargetSeconds: cost?.seconds ?? null,
     samplesToTarget: cost?.samples ?? null,

@@ -45,7 +45,7 @@ describe('a scenario', () => {
       compression: { enabled: false, density: 0.05, levels: 8 },
       evaluation: { everySamples: null, samples: 2048 },
       target: { metric: null, value: 0.9, replicaBytes: null },
-      limits: { samples: 1000, per: 'swarm', seconds: 3600 },
+      limits: { samples: 1000, per: 'swarm', seconds: null },
       backend: null,
       control: null,
       mode: 'real',

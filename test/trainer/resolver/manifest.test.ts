@@ -64,7 +64,7 @@ describe('the manifest of a scenario', () => {
   test('counts the samples of all peers, also where the scenario counts those of each', async () => {
     const each = { peers: 8, limits: { samples: 1000, per: 'peer' } } as const;
     const { limits, evaluation } = await manifest(each);
-    expect(limits).toEqual({ samples: 8000, seconds: 3600 });
+    expect(limits).toEqual({ samples: 8000, seconds: null });
     expect(evaluation.everySamples).toBe(320);
     expect((await manifest({ ...each, evaluation: { everySamples: 500 } })).evaluation.everySamples).toBe(4000);
   });

@@ -3,10 +3,12 @@ import { describe, expect, test } from 'vitest';
 import type { PeerReport } from '../../../../peer/events/events.ts';
 import { appliedShare, RunMetrics } from '../../../../runner/events/run-metrics.ts';
 import { spread } from '../../../../runner/results/summary/summary.ts';
+import { timeLines } from '../../../../runner/results/summary/summary-lines.ts';
 import type { Manifest } from '../../../../trainer/manifest.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../../../trainer/resolver/define-scenario.ts';
 import { manifestOf } from '../../../../trainer/resolver/manifest.ts';
 import { summarize } from '../../../../trainer/results/trainer-summary.ts';
+import { trainerWorkload } from '../../../../trainer/results/trainer-workload.ts';
 import { sampleRun } from '../report/sample-run.ts';
 import { printedLines } from './printed-lines.ts';
 
@@ -56,7 +58,9 @@ async function swarm(strategy: 'partial' | 'none' = 'partial', target: ScenarioD
   const start = () => {
     for (const index of [0, 1, 2]) print(index, 50_000, { type: 'started', members: 3 });
   };
-  return { start, print, finish, metrics, summary: () => summarize(manifest, metrics) };
+  const summary = () => summarize(manifest, metrics);
+  const lines = () => timeLines({ workload: trainerWorkload(manifest), summary: summary() });
+  return { start, print, finish, metrics, summary, lines };
 }
 
 const progress = (swarmSamples: number, published: number, applied: object, bytesSent = 10) => ({
@@ -344,11 +348,12 @@ test('the final lines start with the score, the time, the bytes and the output f
     replicaBytes: 2000,
   }));
   const lines = printedLines({ ...summary, peers }, { modelFolder: 'models' });
-  const labels = lines.slice(0, 8).map(([label]) => label);
+  const labels = lines.slice(0, 9).map(([label]) => label);
   expect(labels).toEqual([
     'final accuracy',
     'time to target',
     'training time',
+    'ended',
     'startup',
     'bytes sent',
     'backend',
@@ -368,4 +373,19 @@ test('a simulated peer that stops because it diverged is lost', async () => {
   metrics.peers[1]!.exit = null;
   metrics.add(1, { type: 'warning', atMs: startedAtMs, peer: 'peer-1', code: 'TRAINING_DIVERGED', message: 'stopped' });
   expect(summarize(manifest, metrics).peers[1]!.ending).toBe('lost');
+});
+
+test.each([
+  [['target', 'seconds'], 'target', 'at the target'],
+  [['asked', 'seconds', 'samples'], 'samples', 'after all 1,000 samples'],
+  [['seconds', 'asked'], 'seconds', 'at the time limit, after only 300 of 1,000 samples; raise or remove'],
+  [['asked'], 'asked', 'on request, after only 300 of 1,000 samples'],
+])('a run whose peers stop for %j has ended for %s', async (reasons, stopReason, text) => {
+  const { start, print, finish, summary, lines } = await swarm();
+  start();
+  expect(summary().stopReason).toBeNull();
+  for (const [index, reason] of reasons.entries()) print(index, 80_000, { type: 'finishing', reason });
+  for (const index of [0, 1, 2]) finish(index);
+  expect(summary().stopReason).toBe(stopReason);
+  expect(lines()).toContainEqual(['ended', expect.stringContaining(text)]);
 });
