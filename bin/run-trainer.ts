@@ -37,7 +37,7 @@ function conclude(outcome: ScenarioOutcome, json: boolean): number {
   }
   if (ending.kind === 'overdue') {
     const peers = listPeers(ending.unfinished);
-    process.stderr.write(`murmur: stopped ${peers}, which did not finish within the time limit and grace period\n`);
+    process.stderr.write(`murmur: stopped ${peers}, which did not finish when the run was over\n`);
   }
   const status = printSummary(outcome, json);
   if (outcome.missing === null) return status;

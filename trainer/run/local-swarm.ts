@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
+import { progressIntervalMs } from '../../peer/engine/metrics.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { drawSharedKey, formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
@@ -20,6 +21,7 @@ import { formatList } from '../../src/support/format.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { swarmConfigOf } from '../learner/swarm-config-of.ts';
 import type { Manifest } from '../manifest.ts';
+import { GivenUpPeers } from './given-up-peers.ts';
 import { releaseModelFolder, reserveModelFolder } from './model-output.ts';
 import { RunDeadline } from './run-deadline.ts';
 
@@ -30,13 +32,15 @@ const STOP_TIMEOUT_MS_PER_PROCESS = 200;
 const FINISH_TIMEOUT_MS = 25_000;
 /** How long after the latest peer has finished the unfinished ones are named. */
 const STRAGGLER_MS = 10_000;
+/** How long after the latest exit the peers that the others have given up may still show a sign of life. */
+const FROZEN_MS = 5_000;
 const LOOPBACK = '127.0.0.1';
 
 /** How a run ended. */
 export type SwarmEnding =
   /** All surviving peers finished. */
   | { readonly kind: 'finished' }
-  /** Some peers were stopped because the grace period expired. */
+  /** Some peers were stopped because they were frozen, or because the grace period expired. */
   | { readonly kind: 'overdue'; readonly unfinished: readonly number[] }
   | { readonly kind: 'interrupted' }
   | { readonly kind: 'failed'; readonly error: MurmurError };
@@ -115,7 +119,9 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
   readonly #addresses = new Map<number, string>();
   /** The shards whose processes are running. */
   readonly #running = new Set<number>();
+  readonly #givenUp = new GivenUpPeers();
   #cancelReminder = (): void => {};
+  #cancelFrozenCheck = (): void => {};
   /** The error of the first peer that was lost. */
   #loss: MurmurError | null = null;
   /** Set if the run was cut short, other than by an interrupt. */
@@ -147,6 +153,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     await this.#supervisor.run(this.#components.interrupt).finally(() => {
       this.#deadline.cancel();
       this.#cancelReminder();
+      this.#cancelFrozenCheck();
     });
     if (this.#supervisor.isStopping) return this.#ending ?? { kind: 'interrupted' };
     return this.#loss !== null && this.#supervisor.count('finished') === 0
@@ -165,6 +172,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
       emit({ index, ...event });
       this.#supervisor.record(index, event);
       this.#deadline.record(event);
+      this.#givenUp.record(index, event);
       if (event.type === 'finished') this.#remindLater();
       const address = event.type === 'listening' && index === first ? loopbackOf(event.addresses) : null;
       if (address !== null) this.#addresses.set(first, address);
@@ -188,6 +196,7 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     this.#addresses.delete(shards[0]!);
     for (const shard of shards) this.#running.delete(shard);
     this.#deadline.extend();
+    this.#killFrozenLater();
     const lost = shards.find((shard) => this.#supervisor.count('finished', [shard]) === 0);
     if (lost === undefined) return false;
     const error = exitError(`${lost}`, exit);
@@ -222,6 +231,21 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     });
   }
 
+  /** A frozen process would not react to a request to stop either. */
+  #killFrozenLater(): void {
+    this.#cancelFrozenCheck();
+    this.#cancelFrozenCheck = this.#components.clock.after(
+      FROZEN_MS + progressIntervalMs(this.#init.manifest.peers),
+      () => {
+        const unfinished = this.#unfinished();
+        const areAllFrozen = [...this.#running].every(
+          (shard) => unfinished.includes(shard) && this.#givenUp.has(shard),
+        );
+        if (areAllFrozen && this.#supervisor.count('finished') > 0) this.#end({ kind: 'overdue', unfinished }, []);
+      },
+    );
+  }
+
   #argumentsOf({ shards, restarts }: Attempt): string[] {
     const { manifest, manifestFile, ownFolders, models } = this.#init;
     const { state } = this;
@@ -241,10 +265,10 @@ class LocalSwarm implements SupervisedProgram<PeerExit> {
     ];
   }
 
-  #end(ending: SwarmEnding): void {
+  #end(ending: SwarmEnding, steps = this.lostFirstPeer ? [] : this.stopSteps): void {
     if (this.#supervisor.isStopping) return;
     this.#ending = ending;
-    this.#supervisor.stop(this.lostFirstPeer ? [] : this.stopSteps);
+    this.#supervisor.stop(steps);
   }
 }
 

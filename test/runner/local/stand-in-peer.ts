@@ -85,6 +85,7 @@ const reportOf = (shard: number): PeerReport => ({
   fingerprint: 'ab',
   fingerprintHolds: true,
   vector: { 'peer-0/00': 10 },
+  ...(manifest.name === 'one-freezes' && { complete: false }),
   invalidMessages: 0,
   footprint: null,
 });
@@ -127,7 +128,7 @@ if (manifest.name === 'warns') {
   emit('warning', (shard) => ({ code: 'LAST_GOOD_MODEL', message: `saved ${shard}.mur` }));
 }
 
-if (manifest.name === 'slow') await until('all-end');
+if (['slow', 'one-freezes'].includes(manifest.name)) await until('all-end');
 if (manifest.name === 'all-die' || (manifest.name === 'dies' && shard === 1)) {
   console.error('first line\nthe last words');
   process.exit(7);
@@ -137,7 +138,7 @@ if (refuses) {
   process.send!({ failure }, () => process.exit(2));
 } else if (
   ['endless', 'obedient', 'deaf', 'refuses'].includes(manifest.name) ||
-  (manifest.name === 'one-stays' && shard === 1) ||
+  (['one-stays', 'one-freezes'].includes(manifest.name) && shard === 1) ||
   (manifest.name === 'endless-control' && manifest.exchange.strategy === 'none')
 ) {
   setInterval(() => {}, 1000);

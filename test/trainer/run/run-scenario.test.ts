@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Clock } from '../../../src/system/clock.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { resolveScenario, type ScenarioDefinition } from '../../../trainer/resolver/define-scenario.ts';
@@ -334,6 +334,26 @@ describe('a run of stand-in peers', () => {
     expect(ending).toEqual({ kind: 'overdue', unfinished: [1] });
     expect(summary).toMatchObject({ converged: true, finalAccuracy: { min: 0.9, max: 0.92 } });
     expect(await readdir(folder)).toEqual(expect.arrayContaining(['report.html', 'summary.json']));
+    expect(alive(events)).toEqual([]);
+  });
+
+  test('one of which the others have given up is killed, without a grace period or a request to stop', async () => {
+    const { ending, events } = await run('one-freezes', {}, (text, hand) => {
+      if (allTrain.test(text)) hand.tell('all-end');
+    });
+    expect(ending).toEqual({ kind: 'overdue', unfinished: [1] });
+    expect(events).toContainEqual(expect.objectContaining({ type: 'peer-exited', index: 1, signal: 'SIGKILL' }));
+  });
+
+  test('that makes no more progress fails, although it has no time limit', async () => {
+    let isStuck = false;
+    const { ending, events } = await run('endless', {}, (text, hand) => {
+      if (isStuck || !allTrain.test(text)) return;
+      isStuck = true;
+      const passing = setInterval(() => hand.pass(60_000), 1);
+      onTestFinished(() => clearInterval(passing));
+    });
+    expect(ending).toMatchObject({ kind: 'failed', error: { code: 'TIMED_OUT' } });
     expect(alive(events)).toEqual([]);
   });
 
