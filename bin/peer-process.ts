@@ -85,7 +85,7 @@ export function takesPeerFlags(command: Command): Command {
     )
     .option(
       '--metrics <[host:]port>',
-      'serve Prometheus metrics at /metrics, and events for murmur watch; without a host, only to this machine',
+      'serve Prometheus metrics at /metrics, and events for murmur watch, to those with your metrics token; without a host, only to this machine',
       (text) => parseHttpAddress(text, '--metrics'),
     )
     .option('--json', 'print events as JSON Lines');

@@ -32,7 +32,7 @@ async function watch(what: string | undefined, port: number, signal: AbortSignal
   );
   const show = async (run: FollowedRun) => {
     const url = await servePage(run, systemClock, port);
-    process.stdout.write(`watching ${printable(run.name)} at ${url}; press Ctrl-C to stop\n`);
+    process.stdout.write(`watching ${printable(run.name)} at ${url} (press Ctrl-C to stop)\n`);
     return run;
   };
   if (what !== undefined && ADDRESS.test(what)) {

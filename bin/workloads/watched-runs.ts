@@ -4,6 +4,7 @@ import { basename, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { scriptWorkload } from '../../loop/results/script-workload.ts';
 import { ownLoopRunSchema } from '../../runner/events/event-schema.ts';
+import { readMetricsToken, TOKEN_VARIABLE } from '../../runner/keys/metrics-token.ts';
 import type { Launch } from '../../runner/launch/launch.ts';
 import { RECORD_FILE } from '../../runner/launch/launch-record.ts';
 import { reasonOf } from '../../runner/launch/remote-folder.ts';
@@ -113,16 +114,21 @@ export async function* followFile(file: string, clock: Clock, signal: AbortSigna
 
 /** Yields the event stream of the peer at `host:port`, header first. Throws CONFIG_INVALID if it is unreachable. */
 export async function* peerEventStream(address: string, signal: AbortSignal): AsyncIterable<Buffer> {
+  const headers = { authorization: `Bearer ${await readMetricsToken()}` };
   let answer: Response;
   try {
-    answer = await fetch(`http://${address}${EVENTS_PATH}`, { signal });
-    if (!answer.ok) throw new Error(`status ${answer.status}`);
+    answer = await fetch(`http://${address}${EVENTS_PATH}`, { signal, headers });
+    if (!answer.ok && answer.status !== 401) throw new Error(`status ${answer.status}`);
   } catch (error) {
     if (signal.aborted) return;
     const { cause, message } = error as Error & { cause?: Error };
     const problem = `cannot read events from ${address} (${cause?.message ?? message})`;
     const hint = 'start the peer with --metrics PORT; from another machine, forward that port with ssh -L';
     throw configError('address', problem, hint);
+  }
+  if (!answer.ok) {
+    const hint = `set ${TOKEN_VARIABLE} to the one in ~/.config/murmuration/metrics.token on its machine`;
+    throw configError('address', `the peer at ${address} has another token`, hint);
   }
   try {
     for await (const chunk of answer.body!) yield Buffer.from(chunk);

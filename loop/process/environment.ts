@@ -8,6 +8,7 @@ const PREFIX = 'MURMUR_';
 const OTHER_VARIABLES = [
   ...['KEY', 'INVITE', 'LOG_LEVEL', 'LOCAL_RANK', 'DEBUG', 'PYTHON', 'NODE', 'TENSORFLOW', 'DATASETS', 'THREADS'],
   ...['SEED', 'STARTING', 'RESTARTS', 'RESUMED', 'SIMULATOR', 'WHEEL_PLATFORM', 'WINE_HOME', 'DIVERGENCE_SEEDS'],
+  'METRICS_TOKEN',
 ];
 
 /** Returns a variable without the quotes that cmd.exe and Docker's env files keep, or undefined if it is empty. */

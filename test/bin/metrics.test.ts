@@ -3,6 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
+import { readMetricsToken } from '../../runner/keys/metrics-token.ts';
 import { until } from '../end-to-end/built-murmur.ts';
 import { freePort } from '../end-to-end/severable-wire.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
@@ -25,7 +26,9 @@ const textAt = async (url: string) => (await fetch(url)).text();
 
 test('a peer serves every metric that the dashboard shows', async () => {
   const { peer, port } = await startPeer();
-  const text = await textAt(`http://127.0.0.1:${port}/metrics`);
+  const url = `http://127.0.0.1:${port}/metrics`;
+  expect((await fetch(url)).status).toBe(401);
+  const text = await textAt(`${url}?token=${await readMetricsToken()}`);
   const [, samples] = /^murmuration_samples_total\{shard="0"\} (\d+)$/m.exec(text)!;
   const told = peer.events().flatMap((event) => (event.type === 'progress' ? event.progress.samples : []));
   expect(told).toContain(Number(samples));
@@ -42,6 +45,7 @@ test('a real Prometheus configured with deploy/prometheus.yaml scrapes the metri
   const { port } = await startPeer();
   const settings = deployed('prometheus.yaml').replace(/targets: .*/, `targets: ['127.0.0.1:${port}']`);
   const file = await workplace.write('prometheus.yaml', settings.replace('5s', '1s'));
+  await workplace.write('murmuration.token', `${await readMetricsToken()}\n`);
   const own = `127.0.0.1:${await freePort()}`;
   const places = [`--web.listen-address=${own}`, `--storage.tsdb.path=${workplace.path('prometheus')}`];
   const prometheus = spawn('prometheus', [`--config.file=${file}`, ...places], { stdio: 'ignore' });

@@ -14,8 +14,8 @@ const workplace = new Workplace();
 const hasChromium = spawnSync('chromium', ['--version']).status === 0;
 
 async function pageOf(watch: BuiltMurmur): Promise<string> {
-  await until(() => watch.stdout.includes('; press Ctrl-C to stop'));
-  return /http:\S+(?=;)/.exec(watch.stdout)![0];
+  await until(() => watch.stdout.includes('(press Ctrl-C to stop)'));
+  return /http:\S+/.exec(watch.stdout)![0];
 }
 
 /** Returns a page as a browser renders it after a few seconds of virtual time. */
@@ -26,6 +26,7 @@ async function seenAt(url: string): Promise<string> {
   return stdout;
 }
 
+const contentOf = (url: string) => url.replace('/?', '/content?');
 const cellsOf = (page: string) => [...page.matchAll(/<td>([^<]*)<\/td>/g)].map(([, text]) => text);
 
 test('a browser shows a peer while it trains, and its last state after it exits', { tags: 'root' }, async ({
@@ -46,7 +47,7 @@ test('a browser shows a peer while it trains, and its last state after it exits'
   expect(live).toMatch(/<svg [^>]*aria-label="Accuracy vs\. time"/);
   peer.kill('SIGTERM');
   await peer.ended;
-  await until(async () => (await (await fetch(`${url}/content`)).text()).includes('finished'));
+  await until(async () => (await (await fetch(contentOf(url))).text()).includes('finished'));
   watch.kill('SIGTERM');
   expect(await watch.ended).toMatchObject({ status: 0, stderr: '' });
 });
@@ -74,8 +75,9 @@ test("shows the newest run of a user's own training loop, which has no manifest"
   const events = ownLoopEvents([{ logged: losses(2, 1.25) }, { logged: losses(2, 1.5) }]).flat();
   await workplace.write('runs/own-loop/events.jsonl', jsonLines(events));
   const url = await pageOf(workplace.start('watch', '--port', '0'));
-  const content = async () => (await fetch(`${url}/content`)).text();
+  const content = async () => (await fetch(contentOf(url))).text();
   await until(async () => (await content()).includes('has ended'));
   expect(cellsOf(await content())).toEqual(expect.arrayContaining(['1.25', '1.5', 'finished']));
   expect(await statusFor(url, 'example.org')).toBe(403);
+  expect((await fetch(new URL('/content', url))).status).toBe(401);
 });

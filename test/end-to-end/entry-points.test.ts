@@ -183,7 +183,8 @@ describeOnHosts('with default settings and an empty home folder', () => {
     await until(async () => owner.exitCode !== null || ((await hasStarted()) && openPorts().length >= ports));
     expect(owner.exitCode, output).toBeNull();
     const open = openPorts();
-    const peers = open.filter(({ port }) => port !== '9400' && port !== '6007');
+    const pages = open.filter(({ port }) => port === '9400' || port === '6007');
+    const peers = open.filter((each) => !pages.includes(each));
     const atHost = (host: string, some: typeof open) => some.map(({ port }) => `${host}:${port}`);
     const stranger = workplace.path('stranger');
 
@@ -193,6 +194,12 @@ describeOnHosts('with default settings and an empty home folder', () => {
     ]);
     expect(remote).toEqual(open.map(({ isLocal }) => ({ peer: isLocal ? 'closed' : 'turned away', http: null })));
     expect(local).toEqual(peers.map(() => ({ peer: 'turned away', http: null })));
+    if (pages.length > 0) {
+      const visits: { http: number }[] = await visit('first', stranger, atHost('127.0.0.1', pages));
+      expect(visits.map(({ http }) => http)).toEqual(pages.map(() => 401));
+    }
+    if (pages.some(({ port }) => port === '9400'))
+      expect(statSync(`${home()}/.config/murmuration/metrics.token`).mode & 0o777).toBe(0o600);
     if (key === undefined) return;
     expect(statSync(`${home()}/${key}`).mode & 0o777).toBe(0o600);
     const friend = await visit('second', stranger, atHost(OWNER, peers), `${home()}/${key}`);

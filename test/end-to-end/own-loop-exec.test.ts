@@ -1,6 +1,7 @@
 /** @module-tag slow */
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
+import { readMetricsToken } from '../../runner/keys/metrics-token.ts';
 import { until } from './built-murmur.ts';
 import { freePort } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
@@ -53,11 +54,14 @@ test('the metrics port of a training loop serves Prometheus and murmur watch', a
   const running = workplace.start('exec', '--peers', '1', '--', process.execPath, 'paused.mjs');
   await until(() => running.stdout.includes('paused'));
   const textAt = async (url: string) => (await fetch(url)).text();
+  const token = await readMetricsToken();
   const gauge = 'murmuration_logged{shard="0",name="epoch"} 39';
-  await until(async () => (await textAt(`http://127.0.0.1:${port}/metrics`)).includes(gauge));
+  await until(async () => (await textAt(`http://127.0.0.1:${port}/metrics?token=${token}`)).includes(gauge));
   const watch = workplace.start('watch', `127.0.0.1:${port}`, '--port', '0');
-  await until(() => watch.stdout.includes('; press Ctrl-C'));
-  const content = `${/http:\S+(?=;)/.exec(watch.stdout)![0]}/content`;
+  await until(() => watch.stdout.includes('press Ctrl-C'));
+  const content = /http:\S+/.exec(watch.stdout)![0].replace('/?', '/content?');
+  const stranger = workplace.startWith({ MURMUR_METRICS_TOKEN: '0'.repeat(32) }, ['watch', `127.0.0.1:${port}`]);
+  expect(await stranger.ended).toMatchObject({ status: 2, stderr: expect.stringContaining('has another token') });
   await until(async () => (await textAt(content)).includes('<td>39</td>'));
   await workplace.write('resume', '');
   expect(await running.ended).toMatchObject({ status: 0 });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { allowedPeers } from '../../runner/keys/allowed-peers.ts';
 import { ensureKeyFile } from '../../runner/keys/key-file.ts';
+import { readMetricsToken } from '../../runner/keys/metrics-token.ts';
 import { readGivenKey, readRunKey, userKeyFile } from '../../runner/keys/run-key.ts';
 import { failureOf } from '../support/failures.ts';
 
@@ -41,6 +42,18 @@ test('64 peers that start at once in an empty home folder get one private key', 
   vi.stubEnv('XDG_CONFIG_HOME', file('elsewhere'));
   expect(userKeyFile()).toBe(file('elsewhere/murmuration/swarm.key'));
   expect(await readRunKey(undefined)).not.toEqual(keys[0]);
+});
+
+test('the metrics token is made once, for its owner alone, unless a variable has one', async () => {
+  vi.stubEnv('XDG_CONFIG_HOME', file('config'));
+  const tokens = await Promise.all([readMetricsToken(), readMetricsToken()]);
+  const path = file('config/murmuration/metrics.token');
+  expect(tokens).toEqual(Array(2).fill((await readFile(path, 'utf8')).trim()));
+  expect((await stat(path)).mode & 0o777).toBe(0o600);
+  vi.stubEnv('MURMUR_METRICS_TOKEN', 'a'.repeat(16));
+  expect(await readMetricsToken()).toBe('a'.repeat(16));
+  vi.stubEnv('MURMUR_METRICS_TOKEN', 'short');
+  await expect(readMetricsToken()).rejects.toThrow(/^MURMUR_METRICS_TOKEN: does not contain a valid token/);
 });
 
 test('a key that another process has created but not yet written is awaited', async () => {

@@ -278,11 +278,9 @@ export const scenarioSchema = z.strictObject({
       .enum(['swarm', 'peer'])
       .default('swarm')
       .meta({ doc: 'Whether `limits.samples` counts the whole `swarm` or each `peer`.' }),
-    seconds: limits.shape.seconds
-      .default(null)
-      .meta({
-        doc: 'The run stops after this many seconds, even before its samples. By default there is no time limit.',
-      }),
+    seconds: limits.shape.seconds.default(null).meta({
+      doc: 'The run stops after this many seconds, even before its samples. By default there is no time limit.',
+    }),
   }),
   backend: backend
     .default(null)

@@ -1,5 +1,6 @@
 import type { Server } from 'node:http';
 import type { EventSink, RunEvent } from '../../events/event-sink.ts';
+import { readMetricsToken } from '../../keys/metrics-token.ts';
 import { type HttpAddress, serveHttp } from '../http-server.ts';
 import { EventFeed } from './event-feed.ts';
 import { PrometheusMetrics } from './prometheus.ts';
@@ -23,19 +24,22 @@ export class HttpEndpoint implements EventSink {
   }
 
   /**
-   * Throws CONFIG_INVALID if the address is unavailable.
+   * Throws CONFIG_INVALID if the address or the token is unavailable.
    *
    * @param header the first line of the event stream
    * @param field the flag or option that chose the address
    */
   static async start(header: object, address: HttpAddress, field = '--metrics'): Promise<HttpEndpoint> {
     const [metrics, feed] = [new PrometheusMetrics(), new EventFeed(header)];
-    const server = await serveHttp(address, field, async ({ url }, response) => {
-      const path = url?.split('?')[0];
-      if (path === '/metrics') response.setHeader('content-type', metrics.contentType).end(await metrics.text());
-      else if (path === EVENTS_PATH) feed.serve(response);
-      else response.writeHead(404).end(`see /metrics and ${EVENTS_PATH}\n`);
-    });
+    const server = await serveHttp(
+      { ...address, field, token: await readMetricsToken() },
+      async ({ url }, response) => {
+        const path = url?.split('?')[0];
+        if (path === '/metrics') response.setHeader('content-type', metrics.contentType).end(await metrics.text());
+        else if (path === EVENTS_PATH) feed.serve(response);
+        else response.writeHead(404).end(`see /metrics and ${EVENTS_PATH}\n`);
+      },
+    );
     server.maxConnections = MAX_CONNECTIONS;
     return new HttpEndpoint(metrics, feed, server);
   }

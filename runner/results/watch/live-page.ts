@@ -24,7 +24,8 @@ export function livePage({ name }: FollowedRun): string {
 const content = document.querySelector('main'), lost = document.querySelector('#lost');
 async function poll() {
   try {
-    const answer = await fetch('${CONTENT_PATH}');
+    const answer = await fetch('${CONTENT_PATH}' + location.search);
+    if (!answer.ok) throw new Error();
     content.innerHTML = await answer.text();
     lost.hidden = true;
   } catch { lost.hidden = false; }

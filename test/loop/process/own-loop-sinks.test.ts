@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { ownLoopSinks } from '../../../loop/process/own-loop-sinks.ts';
+import { readMetricsToken } from '../../../runner/keys/metrics-token.ts';
 import { freePort } from '../../../runner/local/free-port.ts';
 import { Workplace } from '../../end-to-end/workplace.ts';
 import { jsonLines, losses, ownLoopEvents } from '../../runner/results/logs/own-loop-logs.ts';
@@ -29,9 +30,8 @@ test('rejects a log that cannot be written', async () => {
 test('metrics are served at the given host, and only to requests for it', async () => {
   const address = `127.0.0.1:${await freePort()}`;
   const sinks = await ownLoopSinks({ ...init, metrics: address });
-  const statuses = await Promise.all(
-    [address, 'example.org'].map((host) => statusFor(`http://${address}/events`, host)),
-  );
+  const url = `http://${address}/events?token=${await readMetricsToken()}`;
+  const statuses = await Promise.all([address, 'example.org'].map((host) => statusFor(url, host)));
   await sinks.end();
   expect(statuses).toEqual([200, 403]);
 });
@@ -40,7 +40,7 @@ test('logged values are gauges with escaped names', async () => {
   const metricsPort = await freePort();
   const sinks = await ownLoopSinks({ ...init, metrics: metricsPort });
   for (const event of ownLoopEvents([{ logged: [{ 'a"\nb': 1 }, { 'a"\nb': 2 }] }]).flat()) sinks.event(event);
-  const text = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text();
+  const text = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics?token=${await readMetricsToken()}`)).text();
   await sinks.end();
   expect(text).toContain('murmuration_logged{shard="0",name="a\\"\\nb"} 2\n');
 });

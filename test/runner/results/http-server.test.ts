@@ -16,10 +16,24 @@ test.each(['', '0', '65536', ':9400', 'localhost', '::1:9400', 'http://localhost
   expect(() => parseHttpAddress(text, '--metrics')).toThrow(/--metrics.*PORT or HOST:PORT/);
 });
 
-test('on loopback, only requests for a loopback name are answered', async () => {
-  const server = await serveHttp({ host: '127.0.0.1', port: 0 }, '--port', (_request, response) => response.end());
+async function serve(): Promise<string> {
+  const init = { host: '127.0.0.1', port: 0, field: '--port', token: 'secret' };
+  const server = await serveHttp(init, (_request, response) => response.end());
   onTestFinished(() => void server.close());
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test('only requests with the token are answered', async () => {
+  const url = await serve();
+  const statusOf = async (query: string, headers = {}) => (await fetch(`${url}/${query}`, { headers })).status;
+  expect(await statusOf('?token=secret')).toBe(200);
+  expect(await statusOf('', { authorization: 'Bearer secret' })).toBe(200);
+  for (const query of ['', '?token=', '?token=secre', '?secret']) expect(await statusOf(query), query).toBe(401);
+  expect(await statusOf('', { authorization: 'Bearer other' })).toBe(401);
+});
+
+test('on loopback, only requests for a loopback name are answered', async () => {
+  const url = `${await serve()}/?token=secret`;
   for (const host of ['localhost', 'LOCALHOST:6007', '127.0.0.1:80', '[::1]:6007'])
     expect(await statusFor(url, host), host).toBe(200);
   for (const host of ['example.org', 'localhost.example.org', '127.0.0.1.example.org:6007', '10.0.0.1'])
