@@ -27,6 +27,7 @@ const STORED_VALUES = {
 };
 /** The settings that were omitted if they had these values. */
 const OMITTED_TRAINING = { optimizer: 'sgd', weightDecay: 0, beta2: 0.99, warmup: 0, guard: true };
+const STORED_DEFAULT_SECONDS = 3600;
 
 const { training, compression, code } = manifestSchema.shape;
 const storedExchangeSchema = givenExchangeSchema.extend({ control: z.enum(['fixed', 'auto']).optional() });
@@ -102,7 +103,10 @@ export function acceptedDigests(manifest: Manifest): string[] {
 export function upgradeSavedRun(run: SavedRun, current: Manifest): SavedRun {
   if (run.kind !== 'manifest') return run;
   if (acceptedDigests(current).includes(run.digest)) return { ...run, digest: manifestDigest(current) };
-  return run.json === null ? run : { ...run, json: JSON.stringify(savedManifestOf(run.json)) };
+  if (run.json !== null) return { ...run, json: JSON.stringify(savedManifestOf(run.json)) };
+  // Such a checkpoint has only a digest, which covers the default time limit of its release.
+  const limited = { ...current, limits: { ...current.limits, seconds: STORED_DEFAULT_SECONDS } };
+  return acceptedDigests(limited).includes(run.digest) ? { ...run, digest: manifestDigest(current) } : run;
 }
 
 /** Parses the manifest in a checkpoint. Throws MESSAGE_INVALID, CONFIG_INVALID. */

@@ -19,7 +19,7 @@ async function lossesWhilePruning(log: string) {
 }
 
 test('the scenario gives the same manifest and the same training', async () => {
-  const flags = ['--mode', 'simulated', '--out', 'again', '--json'];
+  const flags = ['--mode', 'simulated', '--set', 'limits.seconds=3600', '--out', 'again', '--json'];
   const { stdout } = await workplace.run('run', sample('tiny.mjs'), ...flags);
   const [folder] = await readdir(workplace.path('again'));
   const written = (name: string) => workplace.path(`again/${folder}/${name}`);
