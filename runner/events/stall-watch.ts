@@ -19,7 +19,7 @@ const ADVANCES: readonly PeerEvent['type'][] = [
   'finished',
 ];
 
-/** Detects that a run without a time limit is stuck, because no peer trains, evaluates or sends weights anymore. */
+/** Detects that a run without a time limit is stuck, because no peer trains, evaluates or receives updates anymore. */
 export class StallWatch implements Disposable {
   readonly #clock: Clock;
   readonly #busyMs: () => number;
@@ -59,7 +59,7 @@ export class StallWatch implements Disposable {
   }
 }
 
-/** A number that grows whenever a peer trains or sends weights. */
-function workOf({ samples, footprint }: Progress): number {
-  return samples + (footprint === null ? 0 : footprint.sentByKind.updates + footprint.sentByKind.replica);
+/** A number that grows whenever a peer trains or applies an update. Bytes would also grow with futile attempts. */
+function workOf({ samples, applied }: Progress): number {
+  return Object.values(applied ?? {}).reduce((sum, updates) => sum + updates, samples);
 }

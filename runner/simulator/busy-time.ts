@@ -4,6 +4,9 @@ import type { Fault } from './faults.ts';
 import type { ComputeModel } from './virtual-machine.ts';
 import { peerName } from './virtual-peer.ts';
 
+/** A parameter server receives and returns every peer's float32 model, and the messages have overhead. */
+const BYTES_PER_PARAMETER = 16;
+
 export interface BusyTimeInit {
   readonly config: SwarmConfig;
   readonly model: ComputeModel;
@@ -13,7 +16,7 @@ export interface BusyTimeInit {
 
 /**
  * Returns a bound on the virtual time for which a healthy swarm shows no progress. It covers the wait for the last fault,
- * the longest round on the slowest machine, and a dense model for every peer over the slowest link.
+ * the longest round on the slowest machine, and a dense exchange over the slowest link.
  */
 export function longestBusyMs({ config, model, link, faults = [] }: BusyTimeInit): number {
   const slowed = faults.flatMap((fault) => (fault.kind === 'slow' ? fault.slowness : []));
@@ -26,5 +29,5 @@ export function longestBusyMs({ config, model, link, faults = [] }: BusyTimeInit
     }
   const lastFaultMs = Math.max(0, ...faults.map(({ atMs }) => atMs));
   const roundMs = slowness * (MAX_LOCAL_STEPS * model.stepMs + model.evaluationMs);
-  return lastFaultMs + roundMs + (1000 * 4 * config.layout.size * config.peers) / bytesPerSecond;
+  return lastFaultMs + roundMs + (1000 * BYTES_PER_PARAMETER * config.layout.size * config.peers) / bytesPerSecond;
 }

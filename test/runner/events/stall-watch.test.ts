@@ -13,7 +13,7 @@ async function stallHour(progressAt: (hour: number) => { samples: number; update
   using watch = new StallWatch(clock, () => busyMs, resolve);
   for (let hour = 0; hour < 20; hour += 0.5) {
     const { samples, updates } = progressAt(hour);
-    const progress = { samples, footprint: { sentByKind: { updates, replica: 0, status: hour } } };
+    const progress = { samples, applied: { b: updates }, bytesSent: hour };
     clock.after(hour * HOUR_MS, () => watch.record({ type: 'progress', peer: 'a', progress } as unknown as PeerEvent));
   }
   expect(await clock.run(promise)).toMatchObject({ code: 'TIMED_OUT' });
@@ -24,7 +24,7 @@ test('a run is stuck an hour after its last step, although its peers still repor
   expect(await stallHour((hour) => ({ samples: Math.min(hour, 5), updates: 0 }))).toBe(6);
 });
 
-test('a long transfer is progress', async () => {
+test('updates that arrive are progress', async () => {
   expect(await stallHour((hour) => ({ samples: 1, updates: Math.min(hour, 5) }))).toBe(6);
 });
 
