@@ -20,6 +20,7 @@ export function strategyContestant(strategy: StrategyName): Contestant {
   return {
     name: strategy,
     takes(path) {
+      if (path === 'exchange.strategy') return false;
       const [section, ...field] = path.split('.');
       return section !== 'exchange' || foreignSettings(assign({ strategy }, field, 1)).length === 0;
     },
