@@ -66,11 +66,8 @@ export interface ProcessEnd {
   readonly signal: string | null;
 }
 
-/**
- * Why training ended: the `target` was reached, all `samples` were trained on, the time limit in `seconds` came first, a
- * signal `asked` for it, or a user's own loop was `done`.
- */
-export type StopReason = 'target' | 'samples' | 'seconds' | 'asked' | 'done';
+/** Why training ended. See `RunSummary.stopReason`. */
+export type StopReason = Extract<PeerEvent, { type: 'finishing' }>['reason'];
 
 /** The state of one peer, accumulated from its events. */
 export interface PeerMetrics {

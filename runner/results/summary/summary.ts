@@ -100,7 +100,10 @@ export interface RunSummary {
   readonly warnings: readonly string[];
   /** Those warnings with their messages and peers. */
   readonly warningMessages: readonly RunWarning[];
-  /** With `seconds` or `asked`, the run has not done all of its work. Null if no peer has trained to an end. */
+  /**
+   * Why training ended: at the `target`, after all `samples`, or when an own loop was `done`. It was cut short by the time
+   * limit with `seconds`, and by a signal with `asked`. Null if no peer has trained to an end.
+   */
   readonly stopReason: StopReason | null;
   /** Null if the run has no target. */
   readonly converged: boolean | null;
