@@ -4,6 +4,7 @@ import { requirePixels } from '../image.ts';
 import { type Raster, type RenderedImage, type Rendering, render, WHITE } from '../raster.ts';
 import { orientationOf, upright } from './orientation.ts';
 import { unfiltered } from './png-filters.ts';
+import { deinterlaced } from './png-interlace.ts';
 
 const SIGNATURE_BYTES = 8;
 /** A header can declare any size, so no more than this is allocated in advance. */
@@ -23,8 +24,12 @@ export function decodePng(content: Uint8Array, rendering: Rendering): RenderedIm
   const [depth = 0, type = 0, compression, filtering, interlaced] = header.subarray(8);
   const channels = CHANNELS[type] ?? 0;
   const bytes = height * (1 + Math.ceil((width * depth * channels) / 8));
-  const pixels = inflate(chunks.get('IDAT') ?? [], interlaced ? 2 * bytes + 64 : bytes);
+  let pixels = inflate(chunks.get('IDAT') ?? [], interlaced ? 2 * bytes + 64 : bytes);
   if (pixels.length < bytes) throw new Error('is truncated');
+  if (interlaced === 1 && channels === 1 && [1, 2, 4].includes(depth)) {
+    pixels = deinterlaced(pixels, width, height, depth);
+    chunks.set('IHDR', [Uint8Array.from(header).with(-1, 0)]);
+  }
   // Nearly all photos take this path, which is several times faster than the library.
   const isPlain = depth === 8 && channels > 0 && type !== INDEXED && !compression && !filtering && !interlaced;
   const hasTables = chunks.has('PLTE') || chunks.has('tRNS');
