@@ -6,6 +6,7 @@ import type { DataSource, FileConvention } from '../data-source.ts';
 import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';
 import { openExisting } from '../read-file.ts';
 import { openRecords, RECORDS_NAME } from '../records/open-records.ts';
+import { partitionFolders } from '../records/partitions.ts';
 import { joinShards } from '../records/shards.ts';
 import { requireWholeTable } from '../records/table-folders.ts';
 import { kindOfRecords } from '../records/text-field.ts';
@@ -79,6 +80,8 @@ async function requireWholeSet(
       'join them into fewer files',
     );
   }
+  // A folder that cannot be listed may be another partition.
+  if (tree.errors.length > 0 && partitionFolders(set.files.get('train')!).length > 0) throw tree.errors[0];
   const links = tree.links.filter((path) => form.partOf(basename(path)) !== null);
   await requireNoBrokenLinks(disk, given.field, links);
   for (const shards of set.shards?.values() ?? []) await requireWholeTable(disk, given.field, shards);

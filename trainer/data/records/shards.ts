@@ -4,6 +4,7 @@ import { formatCount, formatList } from '../../../src/support/format.ts';
 import type { SetFile } from '../discovery/file-sets.ts';
 import type { Folder, FoundFile } from '../discovery/folder-tree.ts';
 import { SPLITS, tableName } from '../tables/table-files.ts';
+import { partitionFolders } from './partitions.ts';
 
 /** Matches "train-00000-of-00002", with the hash that older Hugging Face uploads append. */
 const COUNTED = /^(.*?)[-_.]?(\d+)[-_]of[-_](\d+)(?:-[0-9a-f]+)?$/is;
@@ -14,6 +15,8 @@ const NUMBERED = [
   /^(|.*?(?=[-_.]))[-_.]?(?:part|shard|chunk)[-_.]?\d+(?:[-_.].*)?$/is,
   // "train-1", "wiki.test.02".
   new RegExp(`^((?:.*[-_. ])?(?:${SPLITS}))[-_.]?\\d+$`, 'is'),
+  // pandas: "UUID-0".
+  /^()[0-9a-f]{32}-\d+$/,
   // "0000", "000_00001", "data_0".
   /^()(?:0[\d_]*|\d{1,3}|data_\d{1,3})$/,
   // "wiki_00", but not "sales_2024".
@@ -53,6 +56,8 @@ export function joinShards(files: readonly FoundFile[]): SetFile[] {
 /** Throws DATA_MISSING if the names of a table's shards imply that there are others. */
 export function requireAllShards(field: string, shards: readonly string[]): void {
   const numbered = shards.flatMap((path) => {
+    // A partition has a file only from those tasks that had rows for it.
+    if (partitionFolders(path).some((folder) => !SPLIT_FOLDER.test(basename(folder)))) return [];
     const stem = tableName(basename(path))?.stem ?? '';
     const [, prefix, digits, total] = COUNTED.exec(stem) ?? /^(.*?)(\d+)$/s.exec(stem) ?? [];
     return digits === undefined ? [] : [{ path, series: join(dirname(path), `${prefix} ${total}`), digits, total }];
@@ -97,9 +102,18 @@ export function missingShardsNote(shards: readonly string[]): string[] {
   ];
 }
 
-function tableOf({ folder, name }: FoundFile): { folder: Folder; name: string } | null {
-  const parts = tableName(name);
+function tableOf(file: FoundFile): { folder: Folder; name: string } | null {
+  const parts = tableName(file.name);
   if (parts === null) return null;
+  let { folder } = file;
+  let partitionSplit: string | undefined;
+  for (const partition of partitionFolders(join(folder.path, file.name))) {
+    const split = SPLIT_FOLDER.exec(basename(partition))?.[1];
+    if (folder.parent === null || (split === undefined && basename(partition).startsWith('split='))) break;
+    partitionSplit ??= split;
+    folder = folder.parent;
+  }
+  if (partitionSplit !== undefined) return { folder, name: `${partitionSplit}.${parts.extension}` };
   const shared = NUMBERED.map((pattern) => pattern.exec(parts.stem)?.[1]).find((stem) => stem !== undefined);
   const split = SPLIT_FOLDER.exec(basename(folder.path))?.[1];
   if (folder.parent !== null && split !== undefined && !SPLIT_SUFFIX.test(shared ?? parts.stem)) {

@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import { configError, MurmurError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
+import { partitionFolders } from './partitions.ts';
 import { requireAllShards } from './shards.ts';
 
 /** Twice the files that a search lists, because each may have a checksum. */
@@ -21,7 +22,7 @@ const LOGS = new Map([
  */
 export async function requireWholeTable(disk: Disk, field: string, shards: readonly string[]): Promise<void> {
   requireAllShards(field, shards);
-  for (const folder of new Set(shards.map(dirname))) {
+  for (const folder of new Set(shards.flatMap((path) => [path, ...partitionFolders(path)].map(dirname)))) {
     const names = new Set(((await disk.list(folder, MAX_ENTRIES)) ?? []).map(({ name }) => name));
     for (const [log, format] of LOGS) {
       if (!names.has(log)) continue;

@@ -1,8 +1,9 @@
-import { basename } from 'node:path';
+import { dirname, relative } from 'node:path';
 import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import type { DataLoss } from '../data-loss.ts';
 import { openExisting, unreadable } from '../read-file.ts';
 import { JSON_NAME, openRecords } from '../records/open-records.ts';
+import { withPartitionColumns } from '../records/partitions.ts';
 import { recordRows } from '../records/record-rows.ts';
 import { readBatches, rowReader, TextCells } from './row-batches.ts';
 import type { Cells, TableRows } from './table-rows.ts';
@@ -23,7 +24,7 @@ export async function openRows(file: LargeFile): Promise<TableRows> {
 
 /** Opens the table at a path. Throws DATA_MISSING, DATA_CORRUPT. */
 export async function openFile(disk: Disk, path: string): Promise<TableRows> {
-  return openRows(await openExisting(disk, path));
+  return withPartitionColumns(path, await openRows(await openExisting(disk, path)));
 }
 
 /**
@@ -57,7 +58,7 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
         const shard = path === paths[0] ? first : await openFile(disk, path);
         requireSameColumns(path, dataColumns(shard), paths[0]!, expected);
         const select = selector(shard, first.names);
-        const suffix = shard === first ? '' : ` of ${basename(path)}`;
+        const suffix = shard === first ? '' : ` of ${relative(dirname(paths[0]!), path)}`;
         await readBatches(
           shard,
           ({ columns, rows, placeOf }) => {
