@@ -31,3 +31,16 @@ test('a stored run resumes with the columns that its model has inputs for, but a
     stderr: expect.stringContaining('needs 343 inputs'),
   });
 });
+
+test('a stored run that held out single rows of patients resumes with them, and says so', async () => {
+  const rows = Array.from(
+    { length: 200 },
+    (_, row) => `${1000 + (row >> 2)},${((row * 7) % 13) / 13},${'ab'[(row >> 2) % 2]}\n`,
+  );
+  await workplace.write('visits.csv', `patient_id,x,y\n${rows.join('')}`);
+  await cp(new URL('../released/row-holdout', import.meta.url), workplace.path('visits'), { recursive: true });
+  const flags = ['--run', 'visits/manifest.json', '--listen', '127.0.0.1:0', '--state', 'visits'];
+  const { status, stdout } = await workplace.run('peer', ...flags);
+  expect(status).toBe(0);
+  expect(stdout).toMatch(/resumed from round.*too high for a new patient_id.*finished: accuracy 47\.50 %/s);
+});

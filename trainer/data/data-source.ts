@@ -67,8 +67,10 @@ export const privateDataOptions = ['shards', 'testPath', 'classes'] as const sat
 export interface DataFields extends SampleCounts, DataOptions {
   /** The task, if the user set one. It decides whether integer targets are classes or regression targets. */
   readonly task?: string | undefined;
-  /** The number of inputs of a manifest's model, which tells whether it was planned for `KnownRows.isNarrow`. */
-  readonly modelInputs?: number | undefined;
+  /** The model of a manifest that an earlier release may have planned, and the digest in the run's checkpoint. */
+  readonly planned?: { readonly topology: unknown; readonly dataDigest?: string | undefined } | undefined;
+  /** See `readAsStored`. */
+  readonly isLegacy?: boolean;
 }
 
 /** The manifest fields that select the samples, plus the kind and location of the data. */

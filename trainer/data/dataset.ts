@@ -52,6 +52,8 @@ export interface Dataset extends DatasetLosses {
   readonly test: Split;
   /** Whether the data has no test split, so that `test` is a held-out part of it. */
   readonly isHeldOut?: boolean;
+  /** The column of a table whose subjects, such as patients, are held out whole. */
+  readonly subjectColumn?: string;
   /**
    * The first held-out samples, at least `HASHED_SAMPLES` if there are as many. Needed if `data.test` has taken others
    * for `test`, because a model file identifies its data by the first ones.

@@ -12,6 +12,12 @@ import { type OpenData, openPrivateData } from './private-data.ts';
 import { type Reference, withSavedClasses } from './reference.ts';
 import { refuseEmptyPath } from './refuse-empty-path.ts';
 import { HASHED_SAMPLES, withHoldoutRecord } from './sampling/holdout-record.ts';
+import { readAsStored } from './stored-reading.ts';
+
+interface Files {
+  readonly disk: Disk;
+  readonly cacheFolder: string;
+}
 
 /**
  * Loads the data set that a manifest specifies. If there is no path, files are read from `cacheFolder`, which
@@ -21,11 +27,12 @@ import { HASHED_SAMPLES, withHoldoutRecord } from './sampling/holdout-record.ts'
  * `data.reference` has done so.
  * @throws CONFIG_INVALID, DATA_MISSING, DATA_CORRUPT
  */
-export async function loadDataset(
-  data: DataSpec,
-  runSeed: number,
-  { disk, cacheFolder }: { disk: Disk; cacheFolder: string },
-): Promise<Dataset> {
+export async function loadDataset(data: DataSpec, runSeed: number, files: Files): Promise<Dataset> {
+  if (dataSourceOf(data.kind).task !== undefined) return readDataset(data, runSeed, files);
+  return readAsStored(data, (isLegacy) => readDataset({ ...data, isLegacy }, runSeed, files));
+}
+
+async function readDataset(data: DataSpec, runSeed: number, { disk, cacheFolder }: Files): Promise<Dataset> {
   const source = dataSourceOf(data.kind);
   const saved = data.reference;
   const seed = (source.files === null ? null : saved?.preparation.holdout?.seed) ?? data.seed ?? runSeed;

@@ -1,5 +1,6 @@
 import { isFailure, MurmurError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
+import { withSeconds } from '../data/records/parquet-durations.ts';
 import { withLabelIndices } from '../data/records/record-rows.ts';
 import { isMissing, isMissingNumber } from '../data/tables/cells.ts';
 import { columnFinder } from '../data/tables/column-types.ts';
@@ -33,7 +34,7 @@ export async function rowSamples(
   given: TableRows,
 ): Promise<InputSamples> {
   // A model that was trained on the indices of a Hugging Face ClassLabel gets indices instead of names.
-  const opened = withLabelIndices(given, (column, names) =>
+  const opened = withLabelIndices(withSeconds(given, input), (column, names) =>
     column === input.target
       ? !names.some((name) => preparation.outputs?.includes(name))
       : input.columns.some(({ name, kind }) => name === column && kind === 'number'),

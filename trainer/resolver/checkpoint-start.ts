@@ -50,12 +50,13 @@ export async function readCheckpointAsStart(path: string, assumed: InitialWeight
 export async function readCheckpointUsage(path: string): Promise<Pick<Container, 'model' | 'usage'> | null> {
   const file = await nodeDisk.open(path);
   // Only the oldest formats need the number of parameters.
-  const run = file && openCheckpoint(contentOfFile(file), 0).head.run;
+  const head = file && openCheckpoint(contentOfFile(file), 0).head;
+  const run = head?.run;
   if (run?.kind !== 'manifest' || run.json === null) return null;
   const origin = savedManifestOf(run.json);
   const model = { name: origin.model.name, topology: modelSpecOf(origin.model.topology).topology };
   if (origin.data.path === null && origin.data.kind !== 'text') return { model };
-  const data = runDataOf(origin, await openStart(origin));
+  const data = runDataOf(origin, await openStart(origin), head?.dataDigest);
   const usage = usageOfData(await loadDataset(data, origin.seed, { disk: nodeDisk, cacheFolder: dataCacheFolder() }));
   return { model, ...(usage && { usage }) };
 }

@@ -116,7 +116,7 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
   const sources: LabeledData[] = [];
   for (const path of (await privateDataPaths({ data, peers })) ?? [data.path]) {
     // A new run's model must have inputs for all columns.
-    const dataset = await openAt({ ...fields, path, paths: undefined, modelInputs: undefined }, seed);
+    const dataset = await openAt({ ...fields, path, paths: undefined, planned: undefined }, seed);
     const trainedTask = taskForData({ task }, dataset);
     requireMatchingShapes(model.topology, dataset, modelAtFault);
     requireReachableSizes(manifest, usageOfData(dataset));

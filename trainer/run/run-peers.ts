@@ -90,7 +90,7 @@ export async function runPeers(options: PeersOptions): Promise<void> {
     first ??= event.peer;
     options.emit(event);
   };
-  const init = { manifest, isShared: peers > 1, kernelThreads, ...folders };
+  const init = { manifest, isShared: peers > 1, kernelThreads, ...folders, stateFolder: stateFoldersOf(options)[0] };
   const threads = new LearnerThreads(init, count, (warning) =>
     emit({ atMs: systemClock.nowMs(), peer: first!, type: 'warning', ...warning }),
   );

@@ -1,6 +1,8 @@
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { Usage } from '../../formats/mur/usage.ts';
 import type { TaskName } from '../../tasks/task.ts';
+import type { DataFields } from '../data-source.ts';
+import { lookLikeQuantities, QUANTITIES_NOTE } from '../integer-targets.ts';
 import type { Preparation } from '../preparation.ts';
 import { textFinder } from '../tables/table-samples.ts';
 import type { NpyArray } from './npy-array.ts';
@@ -25,6 +27,8 @@ export interface ArrayTargets {
   readonly outputs: number;
   /** The mean and standard deviation of each regression target. */
   readonly scale: NonNullable<Preparation['scale']>;
+  /** Explains a guess. */
+  readonly note?: string;
   /** Returns target value number `place` of a sample. */
   read(array: NpyArray, sample: number, place: number): number;
 }
@@ -33,10 +37,12 @@ export interface ArrayTargets {
  * Infers the task from the target arrays. Integers, strings and one-hot rows are classes, other rows of 0 and 1 are
  * multi-label targets, and anything else is regression.
  *
- * @param task the task that the user set, if any
  * @throws DATA_CORRUPT
  */
-export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayTargets {
+export function arrayTargets(
+  arrays: readonly NpyArray[],
+  { task, isLegacy }: Pick<DataFields, 'task' | 'isLegacy'>,
+): ArrayTargets {
   const [first] = arrays as [NpyArray];
   const size = sizeOf(first);
   if (task === 'regression') return regressionTargets(arrays, size);
@@ -51,6 +57,13 @@ export function arrayTargets(arrays: readonly NpyArray[], task?: string): ArrayT
   const usual = first.isFloat ? FEW_NUMBERS : Math.max(FEW_NUMBERS, first.values.length / SAMPLES_PER_CLASS);
   const most = task === 'classification' ? MAX_CLASSES : usual;
   if (!isClass || different.size > Math.min(most, MAX_CLASSES)) return regressionTargets(arrays, 1);
+  if (
+    task === undefined &&
+    !isLegacy &&
+    lookLikeQuantities([...different].filter((each) => typeof each === 'number'))
+  ) {
+    return { ...regressionTargets(arrays, 1), note: `target: ${QUANTITIES_NOTE}` };
+  }
   if (different.size < 2)
     throw corrupt(first.file, `every sample has the same target (${[...different][0] ?? 'none'})`);
   const sorted = [...different].sort((a, b) => (typeof a === 'number' ? a - Number(b) : a < String(b) ? -1 : 1));

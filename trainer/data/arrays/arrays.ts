@@ -54,11 +54,14 @@ async function openArrays(
           firstHeldOut: null,
           notes: [],
         };
-  const all = { notes: [...pairs.notes, ...notes], isHeldOut: pairs.test === null && holdout.holdsOut };
   const targets =
     reference === null || reference.hasNewHead
-      ? arrayTargets([train.targets, test.targets], fields.task)
+      ? arrayTargets([train.targets, test.targets], fields)
       : sharedTargets(reference, [train, test]);
+  const all = {
+    notes: [...pairs.notes, ...notes].concat(targets.note ?? []),
+    isHeldOut: pairs.test === null && holdout.holdsOut,
+  };
   const common = reference?.preparation.input.kind;
   const layout = targets.task === 'classification' && common !== 'numbers' ? imageLayout(train.samples) : null;
   if (layout !== null && imageLayout(test.samples) !== null) {

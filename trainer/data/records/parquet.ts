@@ -13,6 +13,7 @@ import { countProgress, type ProgressCounter } from '../../../src/support/progre
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { codecs } from './parquet-codecs.ts';
+import { unitsPerSecondOf } from './parquet-durations.ts';
 import { PageCursor, pagesOf } from './parquet-pages.ts';
 import {
   type BatchedRecordFile,
@@ -135,13 +136,17 @@ function countRows(file: LargeFile, metadata: FileMetaData): ProgressCounter {
 function columnsOf(metadata: FileMetaData): RecordColumn[] {
   const { info } = metadataEntry(metadata, 'huggingface');
   const features: Features = isObject(info) && isObject(info['features']) ? info['features'] : {};
-  const { index_columns: index } = metadataEntry(metadata, 'pandas');
+  const { index_columns: index, columns } = metadataEntry(metadata, 'pandas');
+  const described = new Map(
+    (Array.isArray(columns) ? columns : []).filter(isObject).map((each) => [each['field_name'], each]),
+  );
   return parquetSchema(metadata).children.map((column) => {
     const { name } = column.element;
     return {
       name,
       type: typeOf(column, features[name]),
       classNames: classNamesOf(features[name]),
+      unitsPerSecond: unitsPerSecondOf(column.element, described.get(name)),
       // Also match by name, because tools that rewrite a file keep the index column but drop the pandas metadata.
       isIndex: (Array.isArray(index) && index.includes(name)) || /^__index_level_\d+__$/.test(name),
     };

@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path';
 import { unescape as percentDecoded } from 'node:querystring';
-import { readBatches, rowReader } from '../tables/row-batches.ts';
-import type { Cells, TableRows } from '../tables/table-rows.ts';
+import { computedCells, withColumns } from '../tables/row-batches.ts';
+import type { TableRows } from '../tables/table-rows.ts';
 
 /** A folder of a Hive-partitioned table. Its name holds a column that the files below it omit. */
 const PARTITION = /^([^=]+)=(.*)$/s;
@@ -27,24 +27,14 @@ export function withPartitionColumns(file: string, rows: TableRows): TableRows {
     if (key !== 'split' && !rows.names.includes(key)) values.set(key, value === NULL_VALUE ? '' : value);
   }
   if (values.size === 0) return rows;
-  const columns = [...values.values()].map(constantCells);
-  return {
-    ...rows,
-    names: [...values.keys(), ...rows.names],
-    head: rows.head.map((cells) => [...values.values(), ...cells]),
-    indexColumns: (rows.indexColumns ?? []).map((at) => at + values.size),
-    get notes() {
-      return rows.notes;
+  const added = [...values.values()].map((value) => computedCells(() => value));
+  return Object.assign(
+    withColumns(rows, (columns) => [...added, ...columns]),
+    {
+      names: [...values.keys(), ...rows.names],
+      head: rows.head.map((cells) => [...values.values(), ...cells]),
+      indexColumns: (rows.indexColumns ?? []).map((at) => at + values.size),
+      stringColumns: [...values.keys(), ...(rows.stringColumns ?? [])],
     },
-    get losses() {
-      return rows.losses ?? [];
-    },
-    read: rowReader((take, options) =>
-      readBatches(rows, (batch) => take({ ...batch, columns: [...columns, ...batch.columns] }), options),
-    ),
-  };
-}
-
-function constantCells(text: string): Cells {
-  return { textAt: () => text, keyAt: () => text, readNumbers: (_rows, _format, into) => into.fill(Number.NaN) };
+  );
 }

@@ -1,12 +1,14 @@
 import { unreadable } from '../read-file.ts';
 import { firstRows } from '../sampling/row-numbers.ts';
 import { droppedColumns } from '../tables/dropped-columns.ts';
-import { cellsIn, readBatches, rowReader } from '../tables/row-batches.ts';
-import { type BatchReader, type Cells, MAX_COLUMNS, type TableRows, tooWide } from '../tables/table-rows.ts';
+import { cellsIn, rowReader, withConvertedCells } from '../tables/row-batches.ts';
+import { type BatchReader, MAX_COLUMNS, type TableRows, tooWide } from '../tables/table-rows.ts';
 import { cellsOfColumn } from './record-cells.ts';
-import type { BatchedRecordFile, RecordColumn } from './records.ts';
+import { type BatchedRecordFile, firstRecords, type RecordColumn } from './records.ts';
 
 const HEAD_ROWS = 200;
+/** A nested value can have thousands of numbers. */
+const NESTED_HEAD_ROWS = 20;
 
 /** Converts the scalar columns of a Parquet or JSON file to rows of strings, as in a CSV file. Throws DATA_CORRUPT. */
 export async function recordRows(file: BatchedRecordFile): Promise<TableRows> {
@@ -38,6 +40,12 @@ export async function recordRows(file: BatchedRecordFile): Promise<TableRows> {
     separator: null,
     indexColumns: columns.flatMap(({ isIndex }, at) => (isIndex ? [at] : [])),
     classNames: new Map(columns.flatMap(({ name, classNames }) => (classNames === null ? [] : [[name, classNames]]))),
+    stringColumns: columns.filter(({ type, classNames }) => type === 'string' || classNames).map(({ name }) => name),
+    timeUnits: new Map(columns.flatMap(({ name, unitsPerSecond }) => (unitsPerSecond ? [[name, unitsPerSecond]] : []))),
+    nested: {
+      names: nested.filter(({ type }) => type === 'nested').map(({ name }) => name),
+      firstValues: (name) => firstRecords(file, [name], NESTED_HEAD_ROWS),
+    },
     imageColumns: nested.filter(({ type }) => type === 'image').map(({ name }) => name),
     notes: [],
     losses: droppedColumns(file.path, all.length, nested.map(withReason), 'give each value a column of its own'),
@@ -61,18 +69,8 @@ export function withLabelIndices(
     const names = rows.classNames?.get(column);
     return names && isIndexed(column, names) ? new Map(names.map((name, index) => [name, `${index}`])) : undefined;
   });
-  if (indices.every((each) => each === undefined)) return rows;
-  const convert = (text: string, at: number) => indices[at]?.get(text) ?? text;
-  const convertColumn = (cells: Cells, at: number): Cells => {
-    if (indices[at] === undefined) return cells;
-    const textAt = (row: number) => convert(cells.textAt(row), at);
-    return { textAt, keyAt: textAt, readNumbers: (_rows, _format, into) => into.fill(Number.NaN) };
-  };
-  return {
-    ...rows,
-    head: rows.head.map((cells) => cells.map(convert)),
-    read: rowReader((take, options) =>
-      readBatches(rows, (batch) => take({ ...batch, columns: batch.columns.map(convertColumn) }), options),
-    ),
-  };
+  return withConvertedCells(
+    rows,
+    indices.map((index) => index && ((text) => index.get(text) ?? text)),
+  );
 }

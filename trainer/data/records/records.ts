@@ -11,6 +11,8 @@ export interface RecordColumn {
   readonly classNames: readonly string[] | null;
   /** Whether pandas saved the data frame's index in this column. */
   readonly isIndex: boolean;
+  /** Defined if the values are durations or times of day. */
+  readonly unitsPerSecond?: number | undefined;
 }
 
 /** Receives one row's values and its location, such as "line 3". Returns false to stop reading. */

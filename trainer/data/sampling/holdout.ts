@@ -22,14 +22,18 @@ export function holdoutSelector(seed: number): () => boolean {
   };
 }
 
-/** Splits the indices below `present` into training and test indices. */
+/**
+ * Splits the indices below `present` into training and test indices.
+ *
+ * @param isHeldOut is called for each index in turn
+ */
 export function holdoutSplit(
   present: number,
   { seed, holdsOut }: HoldoutOptions,
+  isHeldOut: (index: number) => boolean = holdoutSelector(seed),
 ): { readonly train: Uint32Array; readonly test: Uint32Array } {
   const all = firstRows(present);
   if (!holdsOut) return { train: all, test: all };
-  const isHeldOut = holdoutSelector(seed);
-  const marks = integersOf(all, () => Number(isHeldOut()));
+  const marks = integersOf(all, (index) => Number(isHeldOut(index)));
   return { train: rowsWhere(all, (row) => marks[row] === 0), test: rowsWhere(all, (row) => marks[row] === 1) };
 }

@@ -1,9 +1,13 @@
+import { secondsOf } from './durations.ts';
+
 /** The decimal separator. */
 export type DecimalMark = '.' | ',';
 
-/** The format in which a column's cells are parsed as numbers. Dates are converted to days since 1970. */
+/** The format in which a column's cells are parsed as numbers. Dates become days since 1970, and durations seconds. */
 export type CellFormat =
-  { readonly kind: 'number'; readonly decimal: DecimalMark } | { readonly kind: 'date'; readonly dayFirst: boolean };
+  | { readonly kind: 'number'; readonly decimal: DecimalMark }
+  | { readonly kind: 'date'; readonly dayFirst: boolean }
+  | { readonly kind: 'duration'; readonly isShort: boolean };
 
 export const POINT: CellFormat = { kind: 'number', decimal: '.' };
 
@@ -14,8 +18,12 @@ export const cellFormats: readonly CellFormat[] = [
   { kind: 'date', dayFirst: false },
 ];
 
+export const durationFormats = [
+  { kind: 'duration', isShort: false },
+  { kind: 'duration', isShort: true },
+] as const satisfies CellFormat[];
+
 /** The placeholders for missing values that pandas, R, SQL, Weka and spreadsheets write, in lowercase. */
-/** The texts of missing values, in lower case. */
 export const MISSING_TEXTS: ReadonlySet<string> = new Set(
   ['', 'na', 'n/a', '#n/a', '<na>', '#na', 'nan', '-nan', 'null', '(null)', '\\n', '?', 'nat', '#n/a n/a'].concat([
     '#div/0!',
@@ -62,8 +70,9 @@ export function isMissingNumber(text: string): boolean {
   return isMissing(text) || (text.length < 16 && missingNumbers.has(text.toLowerCase()));
 }
 
-/** Parses a trimmed cell as a number or date. Returns NaN if the cell does not match the format. */
+/** Parses a trimmed cell as a number, date or duration. Returns NaN if the cell does not match the format. */
 export function parseCell(text: string, format: CellFormat): number {
+  if (format.kind === 'duration') return secondsOf(text, format.isShort);
   return format.kind === 'date' ? dateOf(text, format.dayFirst) : numberOf(text, format.decimal);
 }
 

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../../src/support/errors.ts';
-import { type DataLoss, requireSmallLosses } from '../data-loss.ts';
+import type { DataLoss } from '../data-loss.ts';
 import type { HoldoutOptions, SampleCounts } from '../data-source.ts';
 import { evenSampleOf } from '../sampling/even-sample.ts';
 import { holdoutSelector, holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
@@ -11,6 +11,7 @@ import type { FileColumns } from './infer-format.ts';
 import { holdsNoData } from './parse-rows.ts';
 import { readColumns } from './read-columns.ts';
 import { cellsIn, readBatches, rowReader } from './row-batches.ts';
+import { SubjectRows } from './subjects.ts';
 import type { BatchReader, RowBatch, TableRows } from './table-rows.ts';
 
 /** More than are hashed, because those whose target is not a number are skipped later. */
@@ -19,6 +20,10 @@ const FIRST_HELD_OUT = 4 * HASHED_SAMPLES;
 export interface RowChoice extends SampleCounts, HoldoutOptions {
   /** The position of the target column. */
   readonly target: number;
+  /** Whether a target such as "NA", which could mark a missing value, names a class. */
+  readonly isClass: (text: string) => boolean;
+  /** The position of a column that may identify subjects, which are then held out whole. */
+  readonly subject?: number | undefined;
   /** Whether the table is only compared with a model's holdout record, which needs just its first rows. */
   readonly isCompared?: boolean;
 }
@@ -35,17 +40,19 @@ export interface ChosenRows extends Positions {
   readonly table: FileColumns;
   /** The number of rows that have a target, stored or not. */
   readonly labeled: number;
-  /** What the whole table loses. It is not yet checked, except for lost classes and shards. */
+  /** What the whole table loses. It is not yet checked, except for lost shards. */
   readonly losses: readonly DataLoss[];
-  /** If there is a limit for training, the first distinct targets of all rows that are not held out. */
+  /** If a limit or a held-out subject could take a class from training, the first distinct targets that it must have. */
   readonly targets: ReadonlySet<string>;
+  /** See `Dataset`. */
+  readonly subjectColumn: string | undefined;
 }
 
 /**
  * Reads the rows that have a target, and splits them. With a limit, the rows are counted first, so that only an even
  * sample of them has to be stored.
  *
- * @throws DATA_CORRUPT, DATA_MISSING if a class or a shard has no rows with a target
+ * @throws DATA_CORRUPT, DATA_MISSING if a shard has no rows with a target
  */
 export async function readChosenRows(file: string, rows: TableRows, choice: RowChoice): Promise<ChosenRows> {
   const labeled = new LabeledScan(file, rows, choice);
@@ -56,13 +63,13 @@ export async function readChosenRows(file: string, rows: TableRows, choice: RowC
       labeled.rows(() => true),
       choice.target,
     );
-    return { table, ...positionsAmong(labeled.count, choice), ...labeled.findings() };
+    return { table, ...labeled.positions(), ...labeled.findings() };
   }
   await readBatches(
     labeled.rows(() => false),
     () => true,
   );
-  const inFile = positionsAmong(labeled.count, choice);
+  const inFile = labeled.positions();
   const merged = mergeRows([inFile.train, inFile.test, inFile.firstHeldOut]);
   let stored = 0;
   const chosen = labeled.rows((row) => {
@@ -73,13 +80,6 @@ export async function readChosenRows(file: string, rows: TableRows, choice: RowC
   const table = await readColumns(file, chosen, choice.target);
   const [train, test, firstHeldOut] = merged.places as [Uint32Array, Uint32Array, Uint32Array];
   return { table, train, test, firstHeldOut, ...labeled.findings() };
-}
-
-function positionsAmong(labeled: number, choice: RowChoice): Positions {
-  const all = holdoutSplit(labeled, choice);
-  const sample = (part: 'train' | 'test') => evenSampleOf(all[part], choice[part]);
-  const firstHeldOut = all.test.slice(0, choice.holdsOut ? FIRST_HELD_OUT : 0);
-  return { train: sample('train'), test: sample('test'), firstHeldOut };
 }
 
 /** The rows of one file of a table. */
@@ -95,21 +95,24 @@ class LabeledScan {
   readonly #file: string;
   readonly #all: TableRows;
   readonly #choice: RowChoice;
-  readonly #targets = new Set<string>();
+  #targets = new Set<string>();
   readonly #files = new Map<string, FileRows>();
-  /** The declared classes whose names, such as "NA", also mark a missing value. */
-  readonly #lostClasses = new Set<string>();
+  /** Null once the rows have been split. */
+  #subjects: SubjectRows | null;
+  #subjectColumn: string | undefined;
 
   constructor(file: string, all: TableRows, choice: RowChoice) {
     this.#file = file;
     this.#all = all;
     this.#choice = choice;
+    this.#subjects = choice.subject === undefined ? null : new SubjectRows(all.names[choice.subject]!);
   }
 
   /** Returns the rows whose position among those with a target `isChosen`. */
   rows(isChosen: (position: number) => boolean): TableRows {
-    const { target, train, seed, holdsOut, isCompared } = this.#choice;
-    const most = isCompared ? SAMPLES_PER_TEST * FIRST_HELD_OUT : Number.POSITIVE_INFINITY;
+    const { target, subject, train, seed, holdsOut, isCompared, isClass } = this.#choice;
+    const isUnlabeled = (text: string) => isMissing(text) && !isClass(text);
+    const most = isCompared && subject === undefined ? SAMPLES_PER_TEST * FIRST_HELD_OUT : Number.POSITIVE_INFINITY;
     const inBatches: BatchReader = (take) => {
       const isHeldOut = holdsOut ? holdoutSelector(seed) : () => false;
       this.count = 0;
@@ -125,11 +128,12 @@ class LabeledScan {
         let length = 0;
         for (let at = 0; at < rows.length && this.count < most; at++) {
           const row = rows[at]!;
-          if (Number.isNaN(numbers[at]) && isMissing(targets.textAt(row).trim())) {
+          if (Number.isNaN(numbers[at]) && isUnlabeled(targets.textAt(row).trim())) {
             this.#countUnlabeled(batch, row, file);
             continue;
           }
           file.labeled++;
+          this.#subjects?.add(batch.columns[subject!]!.textAt(row).trim(), targets.textAt(row).trim());
           if (train && !isHeldOut() && this.#targets.size < MAX_DISTINCT) this.#targets.add(targets.textAt(row).trim());
           if (isChosen(this.count++)) chosen[length++] = row;
         }
@@ -139,17 +143,27 @@ class LabeledScan {
     return { ...this.#all, read: rowReader(inBatches) };
   }
 
-  findings(): Pick<ChosenRows, 'labeled' | 'losses' | 'targets'> {
-    return { labeled: this.count, losses: this.#losses(), targets: this.#targets };
+  /** Splits the rows after the first pass. */
+  positions(): Positions {
+    const choice = this.#choice;
+    const isHeldOut = this.#subjects?.holdout(choice.seed) ?? undefined;
+    if (isHeldOut !== undefined) {
+      this.#subjectColumn = this.#all.names[choice.subject!];
+      this.#targets = new Set(this.#subjects!.targets.keys());
+    }
+    this.#subjects = null;
+    const all = holdoutSplit(this.count, choice, isHeldOut);
+    const sample = (part: 'train' | 'test') => evenSampleOf(all[part], choice[part]);
+    const firstHeldOut = all.test.slice(0, choice.holdsOut ? FIRST_HELD_OUT : 0);
+    return { train: sample('train'), test: sample('test'), firstHeldOut };
+  }
+
+  findings(): Pick<ChosenRows, 'labeled' | 'losses' | 'targets' | 'subjectColumn'> {
+    return { labeled: this.count, losses: this.#losses(), targets: this.#targets, subjectColumn: this.#subjectColumn };
   }
 
   #countUnlabeled(batch: RowBatch, row: number, file: FileRows): void {
-    const cells = cellsIn(batch, row);
-    if (holdsNoData(cells)) return;
-    const { target } = this.#choice;
-    const value = cells[target]!.trim();
-    if (value !== '' && this.#all.classNames?.get(this.#all.names[target]!)?.includes(value))
-      this.#lostClasses.add(value);
+    if (holdsNoData(cellsIn(batch, row))) return;
     file.unlabeled++;
     file.firstUnlabeled ??= batch.placeOf(row).replace(/ of .*/s, '');
   }
@@ -168,10 +182,6 @@ class LabeledScan {
       files: files.map(([path, { firstUnlabeled }]) => `${path}, ${firstUnlabeled}`),
       hint: 'fill in the target or delete those rows, or choose another column with data.target',
     };
-    if (this.#lostClasses.size > 0) {
-      const hint = 'rename the class, because its name also marks a missing value';
-      requireSmallLosses(this.#file, [{ ...loss, classes: [...this.#lostClasses], hint }]);
-    }
     const [path] = files.find(([, { labeled }]) => labeled === 0) ?? [];
     if (path === undefined) return [loss, ...(this.#all.losses ?? [])];
     const problem = `is a shard without any value for the target ${name}`;

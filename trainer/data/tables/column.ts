@@ -1,6 +1,7 @@
 import { categoryHash, categoryHashes } from './category-hash.ts';
 import { type CellFormat, isMissing, isMissingNumber, parseCell } from './cells.ts';
 import { type Cell, DistinctValue } from './distinct-value.ts';
+import { durationText } from './durations.ts';
 import { grown } from './grown.ts';
 import type { Cells } from './table-rows.ts';
 
@@ -91,6 +92,7 @@ export class Column {
     if (this.format === null) return this.textAt(row)!.text;
     const value = this.#numbers[row]!;
     if (Number.isNaN(value)) return '';
+    if (this.format.kind === 'duration') return durationText(value);
     return this.format.kind === 'date' ? new Date(value * 86_400_000).toISOString() : String(value);
   }
 
@@ -197,8 +199,8 @@ export class Column {
   #parse(text: string, format: CellFormat): number {
     if (isMissing(text)) return Number.NaN;
     const value = parseCell(text, format);
-    if (!Number.isNaN(value)) return value;
-    if (!isMissingNumber(text)) this.stray ??= { text, place: this.placeOf(this.count) };
+    if (!needsHashes(value, format)) return value;
+    if (Number.isNaN(value) && !isMissingNumber(text)) this.stray ??= { text, place: this.placeOf(this.count) };
     this.#storeHashes(this.count, text);
     return value;
   }
@@ -266,13 +268,18 @@ export class Column {
     this.#numbers = new Float64Array(this.#codes.length);
     for (let row = 0; row < this.count; row++) {
       this.#numbers[row] = numbers[this.#codes[row]!]!;
-      if (!Number.isNaN(this.#numbers[row])) continue;
+      if (!needsHashes(this.#numbers[row]!, format)) continue;
       const { text } = this.texts[this.#codes[row]!]!;
       if (!isMissing(text)) this.#storeHashes(row, text);
     }
     this.#codes = new Uint8Array(0);
     this.#known.clear();
   }
+}
+
+/** Whether a cell's text cannot be told from its number. Durations have many spellings, and may be used as categories. */
+function needsHashes(value: number, { kind }: CellFormat): boolean {
+  return Number.isNaN(value) || kind === 'duration';
 }
 
 /** Copies the numbers of `rows` that are not NaN, and returns their count. With `codes`, `numbers` has one per code. */

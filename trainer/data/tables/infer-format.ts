@@ -1,5 +1,5 @@
 import { unreadable } from '../read-file.ts';
-import { type CellFormat, cellFormats, isMissingNumber, parseCell } from './cells.ts';
+import { type CellFormat, cellFormats, durationFormats, isMissingNumber, parseCell } from './cells.ts';
 import { type Column, MAX_DISTINCT } from './column.ts';
 import type { Cell, DistinctValue } from './distinct-value.ts';
 
@@ -16,7 +16,7 @@ export interface FileColumns {
   readonly separator: string | null;
 }
 
-/** The evidence for choosing between two number formats, or between two date formats. */
+/** The evidence for choosing between two formats of one kind. */
 interface Evidence {
   readonly formats: readonly [CellFormat, CellFormat];
   /** For each format, the first cell that parses only in that format. */
@@ -83,9 +83,16 @@ export function storageFormat(column: Column, table: FileColumns): CellFormat | 
 export function unambiguousFormat(column: Column): CellFormat | null {
   if (column.texts.every(({ text }) => /^\d{1,3}(\.0+)?$/.test(text) && Number(text) < 256)) return null;
   const { found, stray } = evidenceIn(column);
-  if (found === null || stray !== null) return null;
+  if (found === null || stray !== null || holdsDurations(column)) return null;
   const format = formatFromEvidence(found);
   return format === 'both' ? null : format;
+}
+
+/** Whether nearly all cells of a column are durations or times of day. */
+export function holdsDurations(column: Column): boolean {
+  if (column.format !== null) return column.format.kind === 'duration';
+  const { found, cells } = evidenceIn(column);
+  return found?.formats[0].kind === 'duration' && found.cells >= NUMBERS_SHARE * cells;
 }
 
 /** Returns whether most cells of a numeric column are dates or percentages. Returns undefined for plain numbers. */
@@ -140,7 +147,7 @@ function evidenceIn(column: Column): ColumnEvidence {
 
 function gatherEvidence({ texts }: Column): ColumnEvidence {
   const [point, comma, dayFirst, monthFirst] = cellFormats as [CellFormat, CellFormat, CellFormat, CellFormat];
-  const kinds = [[point, comma] as const, [dayFirst, monthFirst] as const].map(
+  const kinds = [[point, comma] as const, [dayFirst, monthFirst] as const, durationFormats].map(
     (formats): Evidence => ({ formats, only: [null, null], either: null, cells: 0, distinct: 0 }),
   );
   let cells = 0;
@@ -220,7 +227,9 @@ function defaultFormat({ formats, either }: Evidence, { file, separator }: FileC
 
 function contradiction(file: string, column: string, { formats, only }: Evidence): Error {
   const [first, second] = only as [DistinctValue, DistinctValue];
-  const what = formats[0].kind === 'date' ? 'day and month orders' : 'decimal separators';
+  const what = { number: 'decimal separators', date: 'day and month orders', duration: 'formats of time' }[
+    formats[0].kind
+  ];
   const problem = `column ${column} mixes two ${what}: ${second.text} here and ${first.text} at ${first.place}`;
   return unreadable(file, second.place, problem, 'use one format for the whole column');
 }

@@ -1,25 +1,29 @@
 import { configError, type MurmurError } from '../../../src/support/errors.ts';
-import type { Disk } from '../../../src/system/disk.ts';
 import { type DataFields, type SourceContext, usedSamples } from '../data-source.ts';
+import { withSeconds } from '../records/parquet-durations.ts';
 import { missingShardsNote } from '../records/shards.ts';
 import { SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { type ChosenRows, readChosenRows } from './chosen-rows.ts';
-import { positionFinder } from './column-types.ts';
+import { type ColumnTypes, positionFinder, resolveColumnTypes } from './column-types.ts';
+import { requireNoLostVectors, scalarTypes } from './lost-numbers.ts';
 import { openShards } from './open-rows.ts';
 import { labelColumnOfImages } from './pixel-table.ts';
+import { subjectPosition } from './subjects.ts';
 import { splitsOf } from './table-files.ts';
 import type { TableRows } from './table-rows.ts';
 import { type LabeledRows, targetColumn } from './table-target.ts';
 
 /** The chosen rows of a file, and what the whole file loses. */
-export interface FilePart extends LabeledRows, Pick<ChosenRows, 'labeled' | 'losses' | 'targets'> {}
+export interface FilePart extends LabeledRows, Pick<ChosenRows, 'labeled' | 'losses' | 'targets' | 'subjectColumn'> {}
 
 export interface TrainAndTest {
   readonly train: FilePart;
   readonly test: FilePart;
   /** See `Dataset`. Null if the test rows are not held out. */
   readonly firstHeldOut: Uint32Array | null;
-  readonly notes: readonly string[];
+  /** The entries of `data.columns` that apply to the columns of `train`. */
+  readonly types: ColumnTypes;
+  readonly notes: string[];
 }
 
 /**
@@ -32,9 +36,14 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   const found = await context.findFiles();
   const splits = splitsOf(found);
   const path = splits.train[0]!;
-  const rows = await openShards(context.disk, splits.train);
+  const rows = await openSplit(splits.train, fields, context);
   requireNoImages(path, rows, fields.target);
-  const { index, notes } = targetOf(rows, fields);
+  const { reference } = context;
+  const hasKnownInputs = reference?.preparation.input.kind === 'table';
+  // A table that is preprocessed like another one may omit the columns that are dropped there.
+  const types = scalarTypes(rows, fields.columns, hasKnownInputs && !reference.hasNewHead);
+  if (!hasKnownInputs && !fields.isLegacy) await requireNoLostVectors(path, rows, fields.columns);
+  const { index, notes } = targetOf(rows, { ...fields, columns: types });
   const name = rows.names[index]!;
   let test: FilePart | null = null;
   for (const shards of [splits.test, splits.validation].filter(({ length }) => length > 0)) {
@@ -42,7 +51,7 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
       notes.push(`ignored ${shards[0]} because there is a test split`);
       continue;
     }
-    test = await readTest(context.disk, shards, name, fields.test);
+    test = await readTest(shards, name, fields, context);
     notes.push(
       ...(test === null
         ? [`ignored ${shards[0]} because it has no values for the target ${name}`]
@@ -53,13 +62,16 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   const holdsOut = context.holdsOut && test === null;
   const chosen = await readChosenRows(path, rows, {
     target: index,
+    isClass: placeholderClasses(rows, index, fields, context),
+    subject: holdsOut && !fields.isLegacy ? subjectOf(rows, index, types) : undefined,
     train: fields.train,
     test: test === null ? fields.test : 0,
     seed: context.seed,
     holdsOut,
     isCompared: isCompared(context),
   });
-  if (holdsOut) notes.push(`held out 1 in ${SAMPLES_PER_TEST} rows as the test set`);
+  const units = chosen.subjectColumn === undefined ? 'rows' : `values of ${chosen.subjectColumn}, with all their rows,`;
+  if (holdsOut) notes.push(`held out 1 in ${SAMPLES_PER_TEST} ${units} as the test set`);
   const file = { ...chosen, column: chosen.table.columns[index]! };
   const parts = {
     train: { ...file, rows: chosen.train, classOrder: rows.classNames?.get(name) },
@@ -72,6 +84,7 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   }
   return {
     ...parts,
+    types,
     firstHeldOut: holdsOut ? chosen.firstHeldOut : null,
     notes: [...(found.notes ?? []), ...missingShardsNote(splits.train), ...rows.notes, ...notes],
   };
@@ -80,6 +93,27 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
 /** Whether a table is opened only to tell if a model was trained on it. Models are scored row by row instead. */
 export function isCompared({ reference }: SourceContext): boolean {
   return reference?.isEvaluated === true;
+}
+
+async function openSplit(shards: readonly string[], fields: DataFields, context: SourceContext): Promise<TableRows> {
+  const rows = await openShards(context.disk, shards);
+  const input = context.reference?.preparation.input;
+  if (input?.kind === 'table') return withSeconds(rows, input);
+  return fields.isLegacy ? rows : withSeconds(rows);
+}
+
+/** A file that has real nulls needs no placeholders, so its "NA" is a class. So is that of any file if the model has it. */
+function placeholderClasses(rows: TableRows, target: number, { isLegacy }: DataFields, context: SourceContext) {
+  const isLiteral = !isLegacy && !isCompared(context) && rows.stringColumns?.includes(rows.names[target]!) === true;
+  const known = context.reference?.hasNewHead ? null : context.reference?.preparation.outputs;
+  return (text: string) => text !== '' && (isLiteral || known?.includes(text) === true);
+}
+
+/** A user who makes the ID an input wants a model for the same subjects. */
+function subjectOf({ names }: TableRows, target: number, types: ColumnTypes): number | undefined {
+  const declared = resolveColumnTypes(names, types);
+  const position = subjectPosition(names, (at) => at !== target && (declared.get(at) ?? 'drop') === 'drop');
+  return position < 0 ? undefined : position;
 }
 
 /** A file with an image column is read as a table only if `data.target` is set and there are other input columns. */
@@ -99,16 +133,17 @@ function targetOf(rows: TableRows, fields: DataFields): { index: number; notes: 
 
 /** Reads a test file. Returns null if it has no targets, as is usual in competitions. */
 async function readTest(
-  disk: Disk,
   shards: readonly string[],
   name: string,
-  count: number | null,
+  fields: DataFields,
+  context: SourceContext,
 ): Promise<FilePart | null> {
   const path = shards[0]!;
-  const rows = await openShards(disk, shards);
+  const rows = await openSplit(shards, fields, context);
   const index = positionFinder(rows.names)(name);
   if (index === null) return null;
-  const choice = { target: index, train: 0, test: count, seed: 0, holdsOut: false };
+  const isClass = placeholderClasses(rows, index, fields, context);
+  const choice = { target: index, isClass, train: 0, test: fields.test, seed: 0, holdsOut: false };
   const chosen = await readChosenRows(path, rows, choice);
   return chosen.labeled === 0 ? null : { ...chosen, column: chosen.table.columns[index]!, rows: chosen.test };
 }

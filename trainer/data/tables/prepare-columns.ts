@@ -1,17 +1,20 @@
 import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import { countProgress } from '../../../src/support/progress.ts';
+import { inputCountOf } from '../check-sample-shape.ts';
 import type { DataLoss } from '../data-loss.ts';
+import type { DataFields } from '../data-source.ts';
 import { unreadable } from '../read-file.ts';
 import { type CellFormat, isMissing, isMissingNumber } from './cells.ts';
 import { type Column, MAX_DISTINCT } from './column.ts';
 import type { ColumnSummary, ColumnType } from './column-types.ts';
 import type { DistinctValue } from './distinct-value.ts';
 import { droppedColumns } from './dropped-columns.ts';
-import { type FileColumns, inferFormat, requireNumbers, unitOf } from './infer-format.ts';
+import { type FileColumns, holdsDurations, inferFormat, requireNumbers, unitOf } from './infer-format.ts';
 import { actsAsCodes, type TargetDistance } from './integer-codes.ts';
+import { requireNoLostNumbers } from './lost-numbers.ts';
 import { type CategoryCounts, countCategories, hashedColumns, valuesRepeat } from './many-categories.ts';
-import { isKey, isSubjectKey, rowIndexReason } from './row-index.ts';
-import { mergeSpellings } from './spellings.ts';
+import { holdsSubjects, isKey, isSubjectKey, rowIndexReason } from './row-index.ts';
+import { CASES_NOTE, hasFrequentCases, mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';
 import { MAX_CATEGORIES, MAX_TEXT_LENGTH, type PreparedColumn, widthOf } from './table-preparation.ts';
 import { examples, quoted, statistics, truncated } from './wording.ts';
@@ -56,6 +59,8 @@ export interface KnownRows {
   /** Whether the rows are those of a shared file, while the model is trained on private ones. */
   readonly isSample: boolean;
   readonly distance: TargetDistance;
+  /** See `readAsStored`. */
+  readonly isLegacy?: boolean;
   /**
    * Whether to use only what the models of stored manifests and checkpoints up to version 0.24 have inputs for: no keys,
    * no integer codes, and categories only if there are few.
@@ -76,11 +81,15 @@ const WITHOUT_INPUTS: Decision = { type: 'category', dropped: "has no inputs in 
  * Infers the type and preprocessing of each input column from the training rows.
  *
  * @param types the user's overrides, by column position
- * @param modelInputs see `DataFields`
  * @throws DATA_CORRUPT if a numeric column has an ambiguous or non-numeric cell, CONFIG_INVALID if a column cannot have
  * the requested type
  */
-export function prepareColumns(known: KnownRows, types: ColumnTypesByPosition, modelInputs?: number): PreparedColumns {
+export function prepareColumns(
+  known: KnownRows,
+  types: ColumnTypesByPosition,
+  planned: DataFields['planned'],
+): PreparedColumns {
+  const modelInputs = known.isLegacy && planned ? inputCountOf(planned.topology) : undefined;
   const fits = ({ columns }: PreparedColumns) => columns.reduce((sum, each) => sum + widthOf(each), 0) === modelInputs;
   const all = inferColumns(known, types);
   if (modelInputs === undefined || fits(all)) return all;
@@ -168,6 +177,9 @@ function decide(known: KnownRows, column: Column, type: ColumnType | undefined, 
   if (type === 'number') return numbersOf(known, column, requireNumbers(column, known.table));
   if (type !== undefined) return categoriesOf(known, column, type);
   const indexReason = rowIndexReason(column, mayBeIndex);
+  if (!known.isLegacy && holdsSubjects(column)) {
+    return { type: 'index', dropped: indexReason ?? 'identifies subjects' };
+  }
   if (indexReason !== null) {
     const keys = isKey(column) ? categoriesOf(known, column) : null;
     const repeats = keys !== null && 'inputs' in keys;
@@ -176,8 +188,13 @@ function decide(known: KnownRows, column: Column, type: ColumnType | undefined, 
   }
   const isPostalCode = POSTAL_CODE_NAMES.some((pattern) => pattern.test(column.name));
   if (isPostalCode || hasLeadingZeros(column)) return codesOf(known, column);
-  const format = inferFormat(column, known.table);
-  if (format === null) return categoriesOf(known, column);
+  const format = known.isLegacy && holdsDurations(column) ? null : inferFormat(column, known.table);
+  if (format === null) {
+    const categories = categoriesOf(known, column);
+    const isLost = 'dropped' in categories && categories.type === 'text';
+    if (isLost && !known.isLegacy) requireNoLostNumbers(known.table.file, column);
+    return categories;
+  }
   const numbers = numbersOf(known, column, format);
   return format.kind === 'number' && !known.isNarrow ? withCodes(known, column, format, numbers) : numbers;
 }
@@ -214,6 +231,7 @@ function numbersOf(known: KnownRows, column: Column, format: CellFormat | null):
   const unit = unitOf(column, format);
   return {
     inputs: [{ kind: 'number', name: column.name, mean, deviation, missing, maxDeviations, ...(unit && { unit }) }],
+    note: format.kind === 'duration' ? 'the times are read as seconds' : null,
   };
 }
 
@@ -230,12 +248,12 @@ function codesOf(known: KnownRows, column: Column): Decision {
 
 /** @param type the user's override, which disables the detection of free text */
 function categoriesOf(
-  { rows, isSample, isNarrow }: Pick<KnownRows, 'rows' | 'isSample' | 'isNarrow'>,
+  { rows, isSample, isLegacy, isNarrow }: Pick<KnownRows, 'rows' | 'isSample' | 'isLegacy' | 'isNarrow'>,
   column: Column,
   type?: ColumnType,
 ): Decision {
   const { name, format } = column;
-  const caseSensitive = type === 'case-sensitive-category';
+  let caseSensitive = type === 'case-sensitive-category';
   const freeText = (distinct: number): Decision => ({
     type: 'text',
     dropped: `has ${distinct} distinct, rarely repeated values`,
@@ -250,6 +268,8 @@ function categoriesOf(
   const texts = textsIn(column, rows);
   const present = texts.filter(({ text }) => !isMissing(text));
   const missing = present.length < texts.length;
+  const keepsCases = type === undefined && !isLegacy && hasFrequentCases(present);
+  caseSensitive ||= keepsCases;
   const { values, merged } = mergeSpellings(present, caseSensitive);
   if (values.length === 0) return { type: 'empty', dropped: 'is empty' };
   if (values.length === 1 && !missing) return { type: 'category', dropped: 'is the same in all rows' };
@@ -261,7 +281,10 @@ function categoriesOf(
   const isLarge = values.length > MAX_CATEGORIES || values.some(({ length }) => length > MAX_TEXT_LENGTH);
   if (isNarrow && (isLarge || (type === undefined && isSparse))) return WITHOUT_INPUTS;
   const isHashed = isLarge || (lacksSome && !isNarrow);
-  return { inputs: [isHashed ? counts : { kind: 'category', name, values, missing }], note: merged };
+  return {
+    inputs: [isHashed ? counts : { kind: 'category', name, values, missing }],
+    note: keepsCases ? CASES_NOTE : merged,
+  };
 }
 
 /** Such a column is stored as numbers, so its cells would hash differently from those of a short file. */

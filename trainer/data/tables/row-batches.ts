@@ -40,6 +40,39 @@ export async function readBatches(table: TableRows, take: BatchTaker, options?: 
   flush();
 }
 
+/** Returns a table with other columns, which `columnsOf` makes of each batch's. Its names and head are the caller's job. */
+export function withColumns(rows: TableRows, columnsOf: (columns: readonly Cells[]) => Cells[]): TableRows {
+  return {
+    ...rows,
+    get notes() {
+      return rows.notes;
+    },
+    get losses() {
+      return rows.losses ?? [];
+    },
+    read: rowReader((take, options) =>
+      readBatches(rows, (batch) => take({ ...batch, columns: columnsOf(batch.columns) }), options),
+    ),
+  };
+}
+
+/** Rewrites the cells of the columns that have a converter. */
+export function withConvertedCells(
+  rows: TableRows,
+  converters: readonly (((text: string) => string) | undefined)[],
+): TableRows {
+  if (converters.every((each) => each === undefined)) return rows;
+  const convert = (text: string, at: number) => converters[at]?.(text) ?? text;
+  const converted = withColumns(rows, (columns) =>
+    columns.map((cells, at) => (converters[at] ? computedCells((row) => convert(cells.textAt(row), at)) : cells)),
+  );
+  return Object.assign(converted, { head: rows.head.map((cells) => cells.map(convert)) });
+}
+
+export function computedCells(textAt: (row: number) => string): Cells {
+  return { textAt, keyAt: textAt, readNumbers: (_rows, _format, into) => into.fill(Number.NaN) };
+}
+
 /** Returns the texts of one row. */
 export function cellsIn({ columns }: RowBatch, row: number): string[] {
   return columns.map((cells) => cells.textAt(row));

@@ -1,5 +1,6 @@
 import { isMissing, POINT, parseCell } from './cells.ts';
 import { type Column, MAX_DISTINCT } from './column.ts';
+import { identifiesSubjects } from './subjects.ts';
 import { MAX_CATEGORIES } from './table-preparation.ts';
 
 /** The column names that pandas, Dask, R and readr give to an unnamed row index. */
@@ -47,9 +48,13 @@ export function isKey(column: Column): boolean {
   return !hasFractions(column) || sortedIntegers(column) !== null;
 }
 
-/** Whether a key identifies the people who were measured. A model has to work for others. */
+/** Whether a key may belong to the people who were measured. A model has to work for others. */
 export function isSubjectKey({ name }: Column): boolean {
   return SUBJECT_NAME.test(name);
+}
+
+export function holdsSubjects({ name, texts }: Column): boolean {
+  return identifiesSubjects(name, () => texts.map(({ text }) => text));
 }
 
 /**

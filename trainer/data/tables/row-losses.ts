@@ -23,8 +23,9 @@ export function lossesOf({ table, column, rows, labeled, losses }: FilePart, tar
   return [...requireSmallLosses(table.file, ofRows), ...losses.filter(({ unit }) => unit !== 'row')];
 }
 
-/** Throws CONFIG_INVALID if the rows that `data.train` takes lack a class of the file. */
-export function requireAllClasses({ table, column, rows, targets }: FilePart, target: Target): void {
+/** Throws CONFIG_INVALID if the rows that `data.train` or held-out subjects leave lack a class of the file. */
+export function requireAllClasses(part: FilePart, target: Target, isLimited: boolean): void {
+  const { table, column, rows, targets, subjectColumn } = part;
   if (target.classes === null || targets.size === 0) return;
   const taken = new Set(Array.from(rows, targetReader(table, column, target)));
   taken.delete(Number.NaN);
@@ -34,6 +35,11 @@ export function requireAllClasses({ table, column, rows, targets }: FilePart, ta
   const lost = [...targets].filter((text) => !taken.has(classOf(text)) && !(areNumbers && isMissingNumber(text)));
   if (lost.length === 0) return;
   const classes = `${lost.length === 1 ? 'class' : 'classes'} ${formatList(lost.map((text) => quoted(text)))}`;
+  if (!isLimited) {
+    const problem = `holding out a fifth of ${quoted(subjectColumn!)} in ${table.file} would leave no training rows for the ${classes}`;
+    const hint = 'add a test file, or set that column to "category" in data.columns if the model is for known subjects';
+    throw configError('data.path', problem, hint);
+  }
   const problem = `a sample of ${formatQuantity(rows.length, 'row')} from ${table.file} would lose the ${classes}`;
   const hint = 'raise data.train, or set it to null to use all rows';
   throw configError('data.train', problem, hint);

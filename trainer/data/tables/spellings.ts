@@ -8,6 +8,9 @@ interface Spelling {
 
 /** A column is treated as a case-sensitive alphabet if this many single letters occur in both upper and lower case. */
 const MIN_LETTER_PAIRS = 5;
+/** A second spelling is no slip if it has this many cells, and this share of the cells that the first one has. */
+const MIN_FREQUENT_CELLS = 5;
+const MIN_FREQUENT_SHARE = 0.1;
 /** Matches all but printable ASCII with single spaces between its words. */
 const IRREGULAR = /[^ -~]|^ | $| {2}/;
 
@@ -47,6 +50,22 @@ export function mergeSpellings(texts: readonly Spelling[], caseSensitive: boolea
   const more = merges.length > shown.length ? ` and ${merges.length - shown.length} more` : '';
   return { values, merged: `merged ${shown.join('; ')}${more}` };
 }
+
+/** Whether two frequent texts differ only in case, as the letters a and A or the genotypes Aa and AA do. */
+export function hasFrequentCases(texts: readonly Spelling[]): boolean {
+  return Map.groupBy(texts, ({ text }) => folded(text))
+    .values()
+    .some((spellings) => {
+      if (spellings.length === 1) return false;
+      const cases = Map.groupBy(spellings, ({ text }) => normalized(text)).values();
+      const counts = Array.from(cases, (same) => same.reduce((sum, { cells }) => sum + cells, 0));
+      const [first, second = 0] = counts.sort((a, b) => b - a);
+      return second >= Math.max(MIN_FREQUENT_CELLS, MIN_FREQUENT_SHARE * first!);
+    });
+}
+
+export const CASES_NOTE =
+  'frequent values differ only in case, so they stay apart; set it to "category" in data.columns to merge them';
 
 function isAlphabet(texts: ReadonlyMap<string, number>): boolean {
   const isPaired = (text: string) => text.length === 1 && text !== text.toLowerCase() && texts.has(text.toLowerCase());

@@ -52,6 +52,8 @@ export const tablePreparationSchema = z.strictObject({
   columns: z.array(columnSchema).min(1).max(MAX_COLUMNS),
   /** The name of the target column. */
   target: name,
+  /** The columns that hold durations or times of day, which are read as seconds. The target may be among them. */
+  durations: z.array(name).max(MAX_COLUMNS).optional(),
 });
 
 export type TablePreparation = z.infer<typeof tablePreparationSchema>;

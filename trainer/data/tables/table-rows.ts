@@ -51,6 +51,12 @@ export interface TableRows {
   readonly indexColumns?: readonly number[];
   /** The class names of each Hugging Face `ClassLabel` column, in index order. The cells hold names, not indices. */
   readonly classNames?: ReadonlyMap<string, readonly string[]>;
+  /** Columns whose type is string, in a format that has real nulls. */
+  readonly stringColumns?: readonly string[];
+  /** The units per second of each column whose integers are durations or times of day. */
+  readonly timeUnits?: ReadonlyMap<string, number>;
+  /** Columns that hold lists or records. They are not among `names`. */
+  readonly nested?: { readonly names: readonly string[]; firstValues(name: string): Promise<unknown[]> };
   /** Columns that hold images. They are not among `names`. */
   readonly imageColumns?: readonly string[];
   /** Notes on what the reader guessed or skipped, for the user to check. */

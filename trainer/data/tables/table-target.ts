@@ -1,16 +1,17 @@
 import { MurmurError } from '../../../src/support/errors.ts';
 import type { DataFields } from '../data-source.ts';
+import { lookLikeQuantities, QUANTITIES_NOTE } from '../integer-targets.ts';
 import { type Reference, unknownClass } from '../reference.ts';
 import { firstRows } from '../sampling/row-numbers.ts';
 import { type CellFormat, POINT, parseCell } from './cells.ts';
 import { Column } from './column.ts';
 import { type ColumnType, positionFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
-import { type FileColumns, inferFormat, majorityFormat, requireNumbers } from './infer-format.ts';
+import { type FileColumns, holdsDurations, inferFormat, majorityFormat, requireNumbers } from './infer-format.ts';
 import type { TargetDistance } from './integer-codes.ts';
 import { hasLeadingZeros, textsIn } from './prepare-columns.ts';
 import { TextCells } from './row-batches.ts';
 import { countsRows, isNamedIndex } from './row-index.ts';
-import { mergeSpellings } from './spellings.ts';
+import { CASES_NOTE, hasFrequentCases, mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';
 import type { TableRows } from './table-rows.ts';
 import { textFinder } from './table-samples.ts';
@@ -38,8 +39,8 @@ export interface Target {
   /** The class names in output order. Null for regression. */
   readonly classes: string[] | null;
   readonly scale: { readonly mean: number; readonly deviation: number } | null;
-  /** Describes the spellings of classes that were merged, if any. */
-  readonly merged?: string | null;
+  /** Explains a guess, such as which spellings of classes were merged. */
+  readonly note?: string | null;
 }
 
 /** The user's settings for the target column. */
@@ -48,6 +49,8 @@ export interface TargetOptions {
   readonly type: ColumnType | undefined;
   /** Whether `data.target` names the column. */
   readonly isNamed: boolean;
+  /** See `readAsStored`. */
+  readonly isLegacy: boolean;
 }
 
 /** Selects the target column. If the choice is a guess, a note explains it. Throws CONFIG_INVALID. */
@@ -99,7 +102,7 @@ export interface LabeledRows {
  */
 export function targetOf(files: readonly LabeledRows[], train: Uint32Array, options: TargetOptions): Target {
   const [{ table, column, classOrder }] = files as [LabeledRows];
-  const { type, isNamed } = options;
+  const { type, isNamed, isLegacy } = options;
   const isGuessed = !isNamed && !USUAL_NAMES.test(column.name);
   const refuse = (problem: string, hint: string) => {
     const guess = isGuessed ? ' (it is the default target because it is the last column)' : '';
@@ -113,7 +116,9 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
   }
   const isCategory = type === 'category' || type === 'case-sensitive-category';
   const task = type === undefined ? options.task : isCategory ? 'classification' : 'regression';
-  const isText = column.format === null && task !== 'regression' && hasLeadingZeros(column);
+  const hasFewDurations =
+    holdsDurations(column) && (isLegacy || task === 'classification' || column.texts.length <= FEW_NUMBERS);
+  const isText = column.format === null && task !== 'regression' && (hasLeadingZeros(column) || hasFewDurations);
   const format = isText ? null : targetFormat(table, column, type);
   if (format === null) {
     if (files.some((each) => each.column.format !== null)) {
@@ -122,7 +127,8 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
     const texts = files.flatMap((each) => textsIn(each.column, each.rows));
     // Classes that the file declares are distinct, even if they differ only in case.
     const isCaseSensitive = type === 'case-sensitive-category' || classOrder !== undefined;
-    const { values: classes, merged } = mergeSpellings(texts, isCaseSensitive);
+    const keepsCases = !isCaseSensitive && type === undefined && !isLegacy && hasFrequentCases(texts);
+    const { values: classes, merged } = mergeSpellings(texts, isCaseSensitive || keepsCases);
     const rows = files.reduce((sum, each) => sum + each.rows.length, 0);
     if (classes.length > Math.max(2, rows / ROWS_PER_CLASS)) {
       throw refuse(
@@ -141,16 +147,22 @@ export function targetOf(files: readonly LabeledRows[], train: Uint32Array, opti
       const rank = new Map(classOrder.map((name, at) => [name, at]));
       classes.sort((a, b) => (rank.get(a) ?? rank.size) - (rank.get(b) ?? rank.size));
     }
-    return { classes, scale: null, merged };
+    return { classes, scale: null, note: keepsCases ? CASES_NOTE : merged };
   }
   const classes = numberClasses(files, format, task);
-  if (classes !== null && classes.length > 1) return { classes, scale: null };
+  const isOpen = task === undefined && !isLegacy && !CLASS_NAMES.test(column.name);
+  const areQuantities = isOpen && classes !== null && lookLikeQuantities(classes.map(Number));
+  if (classes !== null && classes.length > 1 && !areQuantities) return { classes, scale: null };
   const spread = spreadOf(column.presentNumbers(format, train), train.length);
   if (spread === null || spread.deviation === 0) {
     throw refuse(`is ${quoted(column.cellAt(train[0]!))} in every row that was read`, constantHint);
   }
   if (!Number.isFinite(spread.deviation)) throw refuse('has numbers that are too large to standardize', 'rescale them');
-  return { classes: null, scale: { mean: spread.mean, deviation: spread.deviation } };
+  return {
+    classes: null,
+    scale: { mean: spread.mean, deviation: spread.deviation },
+    note: areQuantities ? QUANTITIES_NOTE : null,
+  };
 }
 
 /**
@@ -188,7 +200,7 @@ export function targetAsIn({ task, preparation, field }: Reference, files: reado
 /** Returns the class names of a numeric target column, or null if it is a regression target. */
 function numberClasses(files: readonly LabeledRows[], format: CellFormat, task?: string): string[] | null {
   if (task === 'regression') return null;
-  if (format.kind === 'date' || files.some(({ column }) => column.format !== null)) return null;
+  if (format.kind !== 'number' || files.some(({ column }) => column.format !== null)) return null;
   const texts = files.flatMap(({ column, rows }) => textsIn(column, rows));
   const present = texts.map(({ text }) => parseCell(text, format)).filter((number) => !Number.isNaN(number));
   const numbers = [...new Set(present)].sort((a, b) => a - b);

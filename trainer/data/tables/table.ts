@@ -9,11 +9,11 @@ import { firstRows, integersOf, rowsWhere } from '../sampling/row-numbers.ts';
 import type { Column } from './column.ts';
 import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
 import { droppedColumns } from './dropped-columns.ts';
-import { majorityFormat, unitOf } from './infer-format.ts';
+import { holdsDurations, majorityFormat, unitOf } from './infer-format.ts';
 import { type FilePart, isCompared, readTrainAndTest } from './labeled-rows.ts';
 import { imageSide, pixelsOf } from './pixel-table.ts';
 import { hasCategories, inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
-import { isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
+import { holdsSubjects, isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
 import { lossesOf, requireAllClasses } from './row-losses.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
 import { tableFiles } from './table-files.ts';
@@ -38,17 +38,19 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   const sharedInput = reference?.preparation.input;
   const known = reference?.hasNewHead ? null : reference;
   const name = fields.target ?? (sharedInput?.kind === 'table' ? sharedInput.target : undefined);
-  const { train, test, notes, firstHeldOut } = await readTrainAndTest({ ...fields, target: name }, context);
-  // A table that is preprocessed like another one may omit the columns that are dropped there.
+  const { train, test, notes, firstHeldOut, ...read } = await readTrainAndTest({ ...fields, target: name }, context);
+  const { isLegacy = false } = fields;
   const names = train.table.columns.map((column) => column.name);
-  const types = resolveColumnTypes(names, sharedInput?.kind === 'table' && known !== null ? {} : fields.columns);
-  const options = { task: fields.task, type: types.get(names.indexOf(train.column.name)), isNamed: name !== undefined };
+  const types = resolveColumnTypes(names, sharedInput?.kind === 'table' && known !== null ? {} : read.types);
+  const type = types.get(names.indexOf(train.column.name));
+  const options = { task: fields.task, type, isNamed: name !== undefined, isLegacy };
   const target = known === null ? targetOf([train, test], train.rows, options) : targetAsIn(known, [train, test]);
-  if (!isCompared(context)) requireAllClasses(train, target);
+  if (!isCompared(context)) requireAllClasses(train, target, fields.train !== null);
   const losses = isCompared(context) ? [] : distinctFiles(train, test).flatMap((file) => lossesOf(file, target));
-  const isHeldOut = firstHeldOut !== null;
+  const { subjectColumn } = train;
+  const holdout = { isHeldOut: firstHeldOut !== null, ...(subjectColumn !== undefined && { subjectColumn }) };
   const first = firstHeldOut && { ...test, rows: firstHeldOut };
-  const merged = target.merged ? [`column ${quoted(train.column.name)}: ${target.merged}`] : [];
+  if (target.note) notes.push(`column ${quoted(train.column.name)}: ${target.note}`);
   const dropped = new Set(names.filter((_, at) => types.get(at) === 'drop'));
   const side =
     target.classes === null || sharedInput?.kind === 'table' ? null : imageSide(pixelColumns(train, dropped));
@@ -57,9 +59,9 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
     const note = `reading each row as an image of ${side} x ${side} pixels`;
     return {
       ...images(test),
-      notes: [...notes, ...merged, note],
+      notes: [...notes, note],
       losses,
-      isHeldOut,
+      ...holdout,
       ...(first && { firstHeldOut: images(first).test }),
     };
   }
@@ -69,11 +71,22 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
     sharedInput?.kind === 'table'
       ? sharedColumns(train, sharedInput, reference!)
       : prepareColumns(
-          { ...train, isSample: !context.holdsOut, distance: targetDistance(train, target) },
+          { ...train, isLegacy, isSample: !context.holdsOut, distance: targetDistance(train, target) },
           types,
-          fields.modelInputs,
+          fields.planned,
         );
-  const input: TablePreparation = { kind: 'table', columns: prepared.columns, target: train.column.name };
+  const isInput = columnFinder(prepared.columns);
+  const inferred = sharedInput?.kind === 'table' ? [] : train.table.columns.filter((each) => isInput(each.name));
+  const durations = new Set([
+    ...((sharedInput?.kind === 'table' && sharedInput.durations) || []),
+    ...[...inferred, train.column].filter(holdsDurations).map((each) => each.name),
+  ]);
+  const input: TablePreparation = {
+    kind: 'table',
+    columns: prepared.columns,
+    target: train.column.name,
+    ...(durations.size > 0 && { durations: [...durations] }),
+  };
   const numeric = target.scale === null ? null : (known?.numericTarget ?? numericTarget(train, target.scale));
   const limit = clipLimit(numeric?.maxDeviations);
   const writeTrain = rowWriter(train.table, input);
@@ -94,10 +107,10 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
       outputs: target.classes ?? [train.column.name],
       scale: target.scale === null ? [] : [target.scale],
     },
-    notes: [...notes, ...merged, ...prepared.notes],
+    notes: [...notes, ...prepared.notes],
     losses: [...losses, ...prepared.losses],
     warnings,
-    isHeldOut,
+    ...holdout,
     ...(first && { firstHeldOut: rowSplit(first, writeTest, target, limit) }),
     ...(numeric !== null && { numericTarget: numeric }),
     columns: prepared.summaries.toSpliced(train.table.columns.indexOf(train.column), 0, summary),
@@ -128,7 +141,8 @@ function sharedColumns(train: LabeledRows, { columns }: TablePreparation, refere
   // The shared file records the columns that it drops itself.
   const isShared = columnFinder(shared);
   const ignored = summaries.filter(
-    ({ name, role }) => role === 'dropped' && isShared(name) === null && !isNamedIndex(find(name)!),
+    ({ name, role }) =>
+      role === 'dropped' && isShared(name) === null && !isNamedIndex(find(name)!) && !holdsSubjects(find(name)!),
   );
   const hint = reference.field === 'start' ? 'remove start to use it' : 'add it to the file in data.testPath';
   return { columns, summaries, notes: [], losses: droppedColumns(table.file, table.columns.length, ignored, hint) };

@@ -92,10 +92,11 @@ function oneHot(graph: Graph, positions: Value, width: number): Value {
   return graph.cast(graph.op('Equal', [positions, graph.op('Range', bounds)]), 'FLOAT');
 }
 
-export function describeTableInputs({ columns }: TablePreparation): string {
+export function describeTableInputs({ columns, durations }: TablePreparation): string {
   const plain =
     'one input per column, in the order given in "preparation": unscaled numbers with NaN for missing values, ' +
-    'dates as days since 1970, percentages as fractions, and categories as strings that are empty for missing values';
+    `dates as days since 1970, ${durations ? 'durations and times of day as seconds, ' : ''}` +
+    'percentages as fractions, and categories as strings that are empty for missing values';
   if (!columns.some(({ kind }) => kind === 'hashed')) return plain;
   return (
     `${plain}; a column of the kind "hashed" takes each value's hash, or ${MISSING_HASH} if it is missing, ` +

@@ -24,6 +24,7 @@ import type { Manifest } from '../../manifest.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import { runDataOf } from '../run-data.ts';
 import { openStart, startParameters, startValues } from '../start-values.ts';
+import { storedDataDigest } from '../stored-data-digest.ts';
 import { type TrainerResources, trainerSetupOf } from '../trainer.ts';
 
 /** Settings shared by all learners of a worker thread. */
@@ -35,6 +36,8 @@ export interface LearnerThreadInit {
   readonly kernelThreads: number;
   readonly cacheFolder: string;
   readonly tensorflowFolder: string;
+  /** The state folder of the first peer, if it has one. */
+  readonly stateFolder?: string | undefined;
 }
 
 /** A call to one of the thread's learners, which is addressed by its index. */
@@ -68,10 +71,11 @@ function lowerPriority(): void {
 
 /** Loads the data set and the compute backend, which all learners of the thread share. */
 async function loadComponents(): Promise<TrainerResources> {
-  const { manifest, cacheFolder, tensorflowFolder } = init;
+  const { manifest, cacheFolder, tensorflowFolder, stateFolder } = init;
   using _ = onProgress((progress) => sendNotice(parentPort!, progress));
   const saved = await openStart(manifest);
-  const dataset = await loadDataset(runDataOf(manifest, saved), manifest.seed, { disk: nodeDisk, cacheFolder });
+  const digest = manifest.data.kind === 'table' && stateFolder ? await storedDataDigest(stateFolder) : undefined;
+  const dataset = await loadDataset(runDataOf(manifest, saved, digest), manifest.seed, { disk: nodeDisk, cacheFolder });
   const { model, backend } = manifest;
   requireMatchingShapes(model.topology, dataset, modelAtFault);
   const compute = await createCompute({

@@ -42,8 +42,9 @@ describe('row indexes', () => {
     ['...1', withRepeats],
     ['X', (row) => 1 + Math.floor(1.25 * shuffled(row))],
     ['position', shuffled],
-    ['patient_id', (row) => 5000 + (shuffled(row) >> 2)],
-    ['PatientId', (row) => `P${shuffled(row) >> 2}`],
+    ['patient_id', (row) => 5000 + 3 * shuffled(row)],
+    ['PatientId', (row) => `P${shuffled(row)}`],
+    ['inpatient_visit_id', (row) => 5000 + (shuffled(row) >> 2)],
     ['RowNumber', (row) => 900 + 7 * shuffled(row)],
   ])('a first column named %j is not an input', async (name, cells) => {
     const dataset = await openTable(csv([[name, cells], ...base]));
@@ -143,7 +144,7 @@ describe('inferred types', () => {
     'the spelling %j is merged in labels and in categories',
     async (variant) => {
       const table = (spelling: string) => {
-        const cells: Cells = (row) => (row % 2 === 1 ? 'tea' : row % 10 === 0 ? spelling : 'café noir');
+        const cells: Cells = (row) => (row % 2 === 1 ? 'tea' : row % 30 === 0 ? spelling : 'café noir');
         return openTable(csv([base[0]!, ['ordered', (row) => cells(row + 2)], ['label', cells]]));
       };
       const dataset = await table(variant);
@@ -152,6 +153,30 @@ describe('inferred types', () => {
       expect(dataset.notes!.filter((note) => note.includes('merged'))).toHaveLength(2);
     },
   );
+
+  test('spellings that are all frequent stay apart, unless the column is declared a category', async () => {
+    const text = csv([
+      base[0]!,
+      ['genotype', (row) => ['AA', 'Aa', 'aa'][row % 3]!],
+      ['label', (row) => 'aAbB'[row % 4]!],
+    ]);
+    const dataset = await openTable(text);
+    expect(dataset.preparation!.outputs).toEqual(['A', 'B', 'a', 'b']);
+    expect(summaryOf(dataset, 'genotype')).toMatchObject({ inputs: 3 });
+    const merged = await openTable(text, { columns: { label: 'category' } });
+    expect(merged.preparation!.outputs).toEqual(['A', 'B']);
+  });
+
+  test.each<[string, Cells, string | undefined, string]>([
+    ['price', (row) => 99 + 50 * (row % 16), undefined, 'regression'],
+    ['price', (row) => 99 + 50 * (row % 16), 'classification', 'classification'],
+    ['class', (row) => 10 * (row % 16), undefined, 'classification'],
+    ['product', (row) => 1001 + (row % 16), undefined, 'classification'],
+    ['status', (row) => [200, 201, 204, 301, 302, 400, 404, 500][row % 8]!, undefined, 'classification'],
+  ])('the few integers of the target %s, %s, with the task %s give %s', async (target, cells, task, expected) => {
+    const dataset = await openTable(csv([base[0]!, [target, cells]]), { target, task });
+    expect(dataset.task).toBe(expected);
+  });
 
   test('letters in both cases stay separate classes', async () => {
     const dataset = await openTable(csv([base[0]!, ['label', (row) => 'abcdeABCDE'[row % 10]!]]));

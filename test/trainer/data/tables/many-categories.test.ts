@@ -81,10 +81,10 @@ describe('a column that determines the label', () => {
     expect(dataset.losses).toEqual([]);
   });
 
-  test('is dropped with a record if it identifies patients', async () => {
-    const { sampleShape, losses } = await openTable(shops(300, 1200, 'patient_id'));
+  test('is dropped if it identifies patients', async () => {
+    const { sampleShape, subjectColumn } = await openTable(shops(300, 1200, 'patient_id'));
     expect(sampleShape).toEqual([1]);
-    expect(losses).toMatchObject([{ unit: 'column', reason: expect.stringContaining('"patient_id"') }]);
+    expect(subjectColumn).toBe('patient_id');
   });
 });
 

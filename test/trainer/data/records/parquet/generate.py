@@ -28,3 +28,9 @@ write("lz4-nulls.parquet", {"x": x, "empty": pa.nulls(12, pa.string()), "label":
 frame = pd.DataFrame({"x": x, "kind": ["a", "b"] * 6}, index=[3, 9, 1, 7, 0, 11, 2, 6, 5, 8, 4, 10])
 frame.to_parquet("index.parquet")
 frame.rename_axis("patient").to_parquet("named-index.parquet")
+times = pd.DataFrame({"a": x, "b": x[::-1], "city": list("xyz") * 4})
+times["wait"] = pd.to_timedelta([None, 3600, -90, 200_000.25, *range(0, 80_000, 10_000)], unit="s").as_unit("us")
+times["clock"] = pd.date_range("2024-01-01", periods=12, freq="97min").time
+times["label"] = ["early", "late"] * 6
+times.to_parquet("durations.parquet")
+times.to_csv("durations.csv", index=False)
