@@ -11,7 +11,9 @@ import { shrink } from '../compression/model/shrink.ts';
 import { smallestStudent } from '../compression/model/smallest-student.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
 import { type EvaluationSamples, trainingSamples } from '../data/sampling/evaluation-samples.ts';
+import { holdoutSplit } from '../data/sampling/holdout.ts';
 import { Minibatches } from '../data/sampling/minibatches.ts';
+import { rowsWhere } from '../data/sampling/row-numbers.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { encodeModelFile, usageOfData } from './model-file.ts';
@@ -109,23 +111,27 @@ export class ModelExport {
 
   /**
    * Returns the smallest model whose score on training samples drops by at most `loss`: either the compressed weights or
-   * a distilled student.
+   * a distilled student. A student is scored on samples that it is not trained on, because it would memorize them.
    */
   async #smallestWithin(loss: number, test: EvaluationSamples): Promise<readonly StoredTensor[]> {
-    const { compressor, model, dataset, sizeOf } = this.#components;
+    const { compressor, model, dataset, shard, sizeOf } = this.#components;
     const { evaluation, seed } = this.#manifest;
     const { student } = compressor;
     const { layout } = model;
     const random = seededRandom(seed).fork('allowed loss');
     const shrunk = await this.#shrunk(loss, trainingSamples(dataset, evaluation.samples, random));
     if (student === undefined) return shrunk;
-    const samples = trainingSamples(dataset, STUDENT_SAMPLES_FACTOR * evaluation.samples, random);
+    const { test: unseen } = holdoutSplit(dataset.train.count, { seed, holdsOut: true });
+    const isUnseen = new Set(unseen);
+    const taught = rowsWhere(shard, (index) => !isUnseen.has(index));
+    if (unseen.length === 0 || taught.length === 0) return shrunk;
+    const samples = trainingSamples(dataset, STUDENT_SAMPLES_FACTOR * evaluation.samples, random, unseen);
     const least = (await this.#meritOf(this.#values(), samples)) - loss;
     // If the model has reached the target, a student must reach it too.
     const hasReached = await this.#meetsTarget(this.#values(), test);
     const toBeat = sizeOf(shrunk);
     const smallest = await smallestStudent(toBeat, async (bytes) => {
-      const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } });
+      const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } }, taught);
       restoreTensors(tensors, layout, this.#restored);
       const isWithin = (await this.#meritOf(this.#restored, samples)) >= least;
       return isWithin && (!hasReached || (await this.#meetsTarget(this.#restored, test))) ? tensors : null;
@@ -143,8 +149,8 @@ export class ModelExport {
     return merit((await this.#components.model.evaluate(parameters, samples))[metric]!, metric);
   }
 
-  async #distilled(student: Student): Promise<readonly StoredTensor[]> {
-    const { model, dataset, shard, sizeOf } = this.#components;
+  async #distilled(student: Student, shard = this.#components.shard): Promise<readonly StoredTensor[]> {
+    const { model, dataset, sizeOf } = this.#components;
     const { training, seed } = this.#manifest;
     const minibatches = new Minibatches(dataset, shard, training.batchSize, seededRandom(seed).fork('distillation'));
     const shared = this.#values();

@@ -6,6 +6,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import type { Dataset } from '../../../trainer/data/dataset.ts';
 import { imagePreparation } from '../../../trainer/data/images/normalization.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
+import { holdoutSplit } from '../../../trainer/data/sampling/holdout.ts';
 import { parametersOf } from '../../../trainer/formats/mur/container.ts';
 import { readContainer } from '../../../trainer/formats/mur/read-container.ts';
 import type { Usage } from '../../../trainer/formats/mur/usage.ts';
@@ -99,4 +100,21 @@ test('the model file includes the preprocessing if the input shape does not impl
     (await SteppedTrainer.start(trainerSetupOf({ compute, dataset: from, samples }, manifest))).modelFile();
   expect(await readContainer('file', Readable.from([await shipped(named)]))).toMatchObject({ usage });
   expect(await readContainer('file', Readable.from([await shipped(dataset)]))).not.toHaveProperty('usage');
+});
+
+test('a student is not trained on the samples that score it', async () => {
+  const manifest = pinnedManifest({ compression: { enabled: true, goal: '20 points', distillation: 20 } });
+  const taught = new Set<number>();
+  const read: Dataset['train']['read'] = (index, into, offset, draw) => {
+    // Only minibatches are augmented.
+    if (draw !== undefined) taught.add(index);
+    dataset.train.read(index, into, offset, draw);
+  };
+  const watched = { ...dataset, train: { count: dataset.train.count, labels: dataset.train.labels, read } };
+  const samples = evaluationSamples(dataset, manifest.evaluation.samples, seededRandom(1));
+  const trainer = await SteppedTrainer.start(trainerSetupOf({ compute, dataset: watched, samples }, manifest));
+  await trainer.evaluate('final', 0);
+  const { test: scored } = holdoutSplit(dataset.train.count, { seed: manifest.seed, holdsOut: true });
+  expect(taught.size).toBeGreaterThan(100);
+  expect(scored.filter((index) => taught.has(index))).toHaveLength(0);
 });

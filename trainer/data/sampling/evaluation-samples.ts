@@ -1,6 +1,6 @@
 import type { Random } from '../../../src/support/random.ts';
 import { type Dataset, type Minibatch, readTargets, type Split, sampleSize } from '../dataset.ts';
-import { evenSample } from './even-sample.ts';
+import { evenSample, evenSampleOf } from './even-sample.ts';
 
 /**
  * The whole test set, and a fixed random subset for evaluation during a run. Simulated peers share one instance. Both
@@ -31,10 +31,11 @@ export function calibrationSamples(dataset: Dataset, random: Random): Pick<Minib
   return { count, inputs };
 }
 
-/** Returns up to `wanted` samples from all parts of the training split, in random order. */
-export function trainingSamples(dataset: Dataset, wanted: number, random: Random): Minibatch {
+/** Returns up to `wanted` samples from all parts of the training split, or of `among`, in random order. */
+export function trainingSamples(dataset: Dataset, wanted: number, random: Random, among?: Uint32Array): Minibatch {
   const count = Math.min(wanted, Math.ceil(MAX_TRAINING_VALUES / sampleSize(dataset)));
-  return samplesAt(dataset, dataset.train, random.shuffle(evenSample(dataset.train.count, count)));
+  const indices = among ? evenSampleOf(among, count) : evenSample(dataset.train.count, count);
+  return samplesAt(dataset, dataset.train, random.shuffle(indices));
 }
 
 /** Shuffles the test set with `random`, and uses its first samples as the evaluation subset. */
