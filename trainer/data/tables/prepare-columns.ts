@@ -199,12 +199,17 @@ function decide(known: KnownRows, column: Column, type: ColumnType | undefined, 
   return format.kind === 'number' && !known.isNarrow ? withCodes(known, column, format, numbers) : numbers;
 }
 
-/** Adds categories to a column of integers that act as codes. The number stays an input, in case it is a quantity too. */
-function withCodes(known: KnownRows, column: Column, format: CellFormat, numbers: Decision): Decision {
+/** See `actsAsCodes`. */
+export function holdsCodes(known: Omit<KnownRows, 'isSample'>, column: Column, format: CellFormat): boolean {
   const { table, column: target, rows, distance } = known;
   const isCopy = (row: number, other: number) =>
     table.columns.length > 2 && table.columns.every((each) => each === target || each.isSameIn(row, other));
-  if ('dropped' in numbers || !actsAsCodes(column.numbers(format), rows, distance, isCopy)) return numbers;
+  return actsAsCodes(column.numbers(format), rows, distance, isCopy);
+}
+
+/** Adds categories to a column of integers that act as codes. The number stays an input, in case it is a quantity too. */
+function withCodes(known: KnownRows, column: Column, format: CellFormat, numbers: Decision): Decision {
+  if ('dropped' in numbers || !holdsCodes(known, column, format)) return numbers;
   const codes = categoriesOf(known, column);
   if ('dropped' in codes) return numbers;
   const note = 'the target depends on the exact value, so the values are also treated as categories';

@@ -7,12 +7,18 @@ import { unreadable } from '../read-file.ts';
 import { describeReference, type Reference } from '../reference.ts';
 import { firstRows, integersOf, rowsWhere } from '../sampling/row-numbers.ts';
 import type { Column } from './column.ts';
-import { type ColumnSummary, columnFinder, resolveColumnTypes } from './column-types.ts';
+import {
+  type ColumnSummary,
+  type ColumnTypes,
+  columnFinder,
+  positionFinder,
+  resolveColumnTypes,
+} from './column-types.ts';
 import { droppedColumns } from './dropped-columns.ts';
 import { holdsDurations, majorityFormat, unitOf } from './infer-format.ts';
 import { type FilePart, isCompared, readTrainAndTest } from './labeled-rows.ts';
 import { imageSide, pixelsOf } from './pixel-table.ts';
-import { hasCategories, inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
+import { hasCategories, holdsCodes, inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
 import { holdsSubjects, isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
 import { lossesOf, requireAllClasses } from './row-losses.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
@@ -95,6 +101,7 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
     ...(numeric === null ? [] : targetWarnings(table, column, numeric, rows)),
     ...valueWarnings(table, input, rows),
   ]);
+  if (reference?.dataset && !reference.hasSavedInputs) warnings.push(...codeWarnings(train, target, input, read.types));
   const summary = targetSummary(train.column.name, target, numeric);
   return withDigest({
     name: table.name,
@@ -159,6 +166,19 @@ function requireNoLostCategories(site: LabeledRows, shared: readonly ColumnSumma
     const hint = 'set the column to "category" to use it, or else to "drop"';
     throw configError('data.columns', problem, hint);
   }
+}
+
+/** A small shared file cannot show that integers are codes. Warns if a site's rows do. */
+function codeWarnings(site: LabeledRows, target: Target, { columns }: TablePreparation, types: ColumnTypes): string[] {
+  const [find, declaredAt] = [columnFinder(site.table.columns), positionFinder(Object.keys(types))];
+  const known = { ...site, distance: targetDistance(site, target) };
+  return [...Map.groupBy(columns, ({ name }) => name)].flatMap(([name, encodings]) => {
+    if (declaredAt(name) !== null || encodings.some(({ kind }) => kind !== 'number')) return [];
+    const format = majorityFormat(find(name)!, site.table);
+    if (format?.kind !== 'number' || !holdsCodes(known, find(name)!, format)) return [];
+    const problem = 'the target depends on the exact value, which the shared file in data.testPath does not show';
+    return `${site.table.file}: column ${quoted(name)}: ${problem}; set it to "category" in data.columns`;
+  });
 }
 
 /** Describes a regression target like a numeric input, so that it is clipped and checked in the same way. */
