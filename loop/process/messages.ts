@@ -46,7 +46,7 @@ const stepSize = z.number().min(0).nullable().optional();
 /** A client has one stage, or two on an accelerator. */
 const stage = count.max(1);
 
-const lanes = z.array(z.tuple([count, count, count]).readonly()).readonly();
+const lanes = z.array(z.tuple([count, count, count]).readonly()).min(1).readonly();
 /** See `DataReport`. */
 const data = z
   .strictObject({

@@ -8,7 +8,7 @@ import {
 } from '../../protocols/status/data-ledger.ts';
 import type { Members } from '../membership/members.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';
-import { LaneBalance } from './lane-balance.ts';
+import { hasBegunRepeating, LaneBalance } from './lane-balance.ts';
 import { canHandOver, LaneHolders } from './lane-holders.ts';
 import { LaneTable } from './lane-table.ts';
 import {
@@ -42,30 +42,33 @@ interface View {
   readonly held: ReadonlySet<number>;
 }
 
-interface Gift {
-  readonly lanes: readonly number[];
-  readonly receiver: number;
+export interface DataAccountComponents {
+  readonly members: Members;
+  readonly shard: OwnShard;
+  announce(): void;
 }
 
 /** Keeps account of the data that all peers have, and deals its lanes to this peer's client. See README.md. */
 export class DataAccount {
   readonly #members: Members;
   readonly #shard: OwnShard;
+  readonly #announce: () => void;
   readonly #init: DataAccountInit;
   /** The positions from this peer's client and its checkpoint, and those at which it has taken lanes over. */
   readonly #own: LaneTable;
   readonly #handovers = new Map<number, Handover>();
   readonly #given = new Set<number>();
   readonly #balance: LaneBalance;
-  /** Takes effect once the client has stopped drawing from its lanes. */
-  #leaving: Gift | null = null;
+  /** The lanes that the client has been told to stop drawing from, each with the shard that gets it once it has. */
+  #leaving: ReadonlyMap<number, number> = new Map();
   #latest: ReportedSet | undefined;
   #hasDealt = false;
   #view: { readonly version: number; readonly value: View } | null = null;
 
-  constructor({ members, shard }: { members: Members; shard: OwnShard }, init: DataAccountInit) {
-    this.#members = members;
-    this.#shard = shard;
+  constructor(components: DataAccountComponents, init: DataAccountInit) {
+    this.#members = components.members;
+    this.#shard = components.shard;
+    this.#announce = () => components.announce();
     this.#init = init;
     this.#own = new LaneTable(init.shares);
     this.#balance = new LaneBalance(init.shares);
@@ -105,20 +108,24 @@ export class DataAccount {
     const view = this.#currentView();
     const { held, announced } = view;
     this.#own.merge(announced.select(([lane]) => held.has(lane)));
-    if (sharesWork && this.#init.isTrusted) this.#leaving ??= this.#lanesToPassOn(view);
-    const lanes = [...held].filter((lane) => !this.#leaving?.lanes.includes(lane));
+    if (sharesWork && this.#init.isTrusted && this.#leaving.size === 0) this.#leaving = this.#lanesToPassOn(view);
+    const lanes = [...held].filter((lane) => !this.#leaving.has(lane));
     return { shares: this.#init.shares, lanes, sets: this.#own.select(([lane]) => held.has(lane)) };
   }
 
   record({ sets, busy }: DataReport): void {
     this.#own.merge(sets);
-    this.#latest = sets.at(-1) ?? this.#latest;
-    if (this.#leaving === null || this.#leaving.lanes.some((lane) => busy.includes(lane))) return;
-    for (const lane of this.#leaving.lanes) {
-      this.#handovers.set(lane, [lane, 1 + (this.#handovers.get(lane)?.[1] ?? 0), this.#leaving.receiver]);
+    const [before, latest] = [this.#latest, sets.at(-1) ?? this.#latest];
+    this.#latest = latest;
+    if (before !== undefined && latest !== undefined && hasBegunRepeating(before, latest)) this.#announce();
+    if (this.#leaving.size === 0 || busy.some((lane) => this.#leaving.has(lane))) return;
+    for (const [lane, receiver] of this.#leaving) {
+      this.#handovers.set(lane, [lane, 1 + (this.#handovers.get(lane)?.[1] ?? 0), receiver]);
       this.#given.add(lane);
     }
-    this.#leaving = this.#view = null;
+    this.#leaving = new Map();
+    this.#view = null;
+    this.#announce();
   }
 
   /** Returns the lost shards whose shares are well behind those of the loops that have finished, this one included. */
@@ -195,19 +202,19 @@ export class DataAccount {
     this.#given.delete(lane);
   }
 
-  #lanesToPassOn(view: View): Gift | null {
+  #lanesToPassOn(view: View): Map<number, number> {
     const { holders, held } = view;
     const set = this.#latest;
     const spare = [...held].filter(canHandOver);
-    if (set === undefined || spare.length === 0) return null;
+    if (set === undefined || spare.length === 0) return new Map();
     const positions = new Map(holders.training.map((shard) => [shard, [] as LanePosition[]]));
     for (let each = 0; each < this.#init.shares * LANES_PER_SHARE; each++)
       positions.get(holders.holderOf(each))?.push(this.#positionOf(view, set, each));
-    const receiver = this.#balance.receiver(this.#shard.number, positions, set);
-    // The lanes of other shares go first, because each share costs a shuffle. A stream's go late, and so many at once.
+    // The lanes of other shares go first, because each share costs a shuffle.
     const isOwn = (lane: number) => Number(shareOfLane(lane) === this.#shard.number);
-    const lanes = spare.sort((a, b) => isOwn(a) - isOwn(b)).slice(0, set.size > 0 ? 1 : Math.ceil(spare.length / 2));
-    return receiver === null ? null : { lanes, receiver };
+    spare.sort((a, b) => isOwn(a) - isOwn(b));
+    const receivers = this.#balance.receivers(this.#shard.number, positions, set, spare.length);
+    return new Map(receivers.map((receiver, at) => [spare[at]!, receiver]));
   }
 
   #positionOf({ announced }: View, set: DataSetId, lane: number): LanePosition {

@@ -19,13 +19,18 @@ export class LaneBalance {
     this.#shares = shares;
   }
 
-  /** Returns the shard that should get a lane, if any. Old news make another peer look slower, and so cause no handover. */
-  receiver(own: number, positions: Positions, set: ReportedSet): number | null {
-    return set.size === 0 ? repeaterOfStream(own, positions, set) : this.#partnerAhead(own, positions, set);
+  /** Returns a shard for each of the `spare` lanes that should go. Old news make others look slower, and so move none. */
+  receivers(own: number, positions: Positions, set: ReportedSet, spare: number): number[] {
+    if (set.size > 0) return this.#partnerAhead(own, positions, set);
+    // A receiver has to read a stream again from its start, which is worth it only if it is repeating its own items.
+    const [, epoch] = hindmost(positions.get(own)!);
+    const repeating = [...positions].flatMap(([shard, lanes]) => (passesOf(lanes, set) > epoch + 1 ? shard : []));
+    const length = Math.ceil((spare * repeating.length) / (repeating.length + 1));
+    return Array.from({ length }, (_, at) => repeating[at % repeating.length]!);
   }
 
   /** The slowest peer is paired with the fastest, and so on, so that no peer gets lanes from many at once. */
-  #partnerAhead(own: number, positions: Positions, { size, itemsPerStep }: ReportedSet): number | null {
+  #partnerAhead(own: number, positions: Positions, { size, itemsPerStep }: ReportedSet): number[] {
     const meanOf = (lanes: readonly LanePosition[]) =>
       lanes.reduce((sum, each) => sum + itemsBefore(each, size / this.#shares), 0) / lanes.length;
     const ranked = [...positions].map(([shard, lanes]) => ({ shard, front: meanOf(lanes) }));
@@ -34,19 +39,19 @@ export class LaneBalance {
     const partner = ranked.at(-1 - rank)!;
     const lag = Math.max(0, partner.front - ranked[rank]!.front);
     this.#lag = Math.min(this.#lag, lag);
-    if (lag <= this.#lag + Math.max(MARGIN_STEPS * itemsPerStep, MARGIN_SHARE * partner.front)) return null;
+    if (lag <= this.#lag + Math.max(MARGIN_STEPS * itemsPerStep, MARGIN_SHARE * partner.front)) return [];
     this.#lag = lag;
-    return partner.shard;
+    return [partner.shard];
   }
 }
 
-/** The receiver has to read a stream again from its start, which is worth it only if it is repeating its own items. */
-function repeaterOfStream(own: number, positions: Positions, { itemsPerStep }: ReportedSet): number | null {
-  const [, epoch] = hindmost(positions.get(own)!);
-  for (const [shard, lanes] of positions) {
-    const position = hindmost(lanes);
-    if (position[1] > epoch + 1 || (position[1] > epoch && itemsBefore(position, 0) > MARGIN_STEPS * itemsPerStep))
-      return shard;
-  }
-  return null;
+/** Whether a peer has just begun to repeat a stream, which slower peers should learn at once. */
+export function hasBegunRepeating(before: ReportedSet, now: ReportedSet): boolean {
+  return now.size === 0 && passesOf(now.lanes, now) > Math.max(1, passesOf(before.lanes, before));
+}
+
+/** Counts the passes over a stream that all lanes have ended, or are well into. */
+function passesOf(lanes: readonly LanePosition[], { itemsPerStep }: ReportedSet): number {
+  const position = hindmost(lanes);
+  return position[1] + Number(itemsBefore(position, 0) > MARGIN_STEPS * itemsPerStep);
 }
