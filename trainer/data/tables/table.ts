@@ -101,7 +101,9 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
     ...(numeric === null ? [] : targetWarnings(table, column, numeric, rows)),
     ...valueWarnings(table, input, rows),
   ]);
-  if (reference?.dataset && !reference.hasSavedInputs) warnings.push(...codeWarnings(train, target, input, read.types));
+  const codes = reference?.dataset && !reference.hasSavedInputs ? hiddenCodes(train, target, input, read.types) : [];
+  if (codes.length > 0 && !isLegacy) throw configError('data.columns', codes[0]!, CODES_HINT);
+  warnings.push(...codes.map((problem) => `${problem}; ${CODES_HINT}`));
   const summary = targetSummary(train.column.name, target, numeric);
   return withDigest({
     name: table.name,
@@ -168,8 +170,10 @@ function requireNoLostCategories(site: LabeledRows, shared: readonly ColumnSumma
   }
 }
 
-/** A small shared file cannot show that integers are codes. Warns if a site's rows do. */
-function codeWarnings(site: LabeledRows, target: Target, { columns }: TablePreparation, types: ColumnTypes): string[] {
+const CODES_HINT = 'set it to "category" in data.columns, or to "number" if it is a quantity';
+
+/** A small shared file cannot show that integers are codes. Describes the columns for which a site's rows do. */
+function hiddenCodes(site: LabeledRows, target: Target, { columns }: TablePreparation, types: ColumnTypes): string[] {
   const [find, declaredAt] = [columnFinder(site.table.columns), positionFinder(Object.keys(types))];
   const known = { ...site, distance: targetDistance(site, target) };
   return [...Map.groupBy(columns, ({ name }) => name)].flatMap(([name, encodings]) => {
@@ -177,7 +181,7 @@ function codeWarnings(site: LabeledRows, target: Target, { columns }: TablePrepa
     const format = majorityFormat(find(name)!, site.table);
     if (format?.kind !== 'number' || !holdsCodes(known, find(name)!, format)) return [];
     const problem = 'the target depends on the exact value, which the shared file in data.testPath does not show';
-    return `${site.table.file}: column ${quoted(name)}: ${problem}; set it to "category" in data.columns`;
+    return `${site.table.file}: column ${quoted(name)}: ${problem}`;
   });
 }
 

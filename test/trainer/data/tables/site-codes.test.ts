@@ -10,9 +10,9 @@ function table(rows: number): string {
   return `code,age,label\n${codes.map((code) => `${code},${random.below(80)},${labels[code]}\n`).join('')}`;
 }
 
-test('a site tells of codes that the shared file is too small to show, unless the column is declared', async () => {
+test('a site refuses codes that the shared file is too small to show, unless the column is declared', async () => {
   const files = { 'site/a.csv': table(1000), 'shared/test.csv': table(50) };
   const data = { kind: 'table', shards: 'own', path: '/data/site', testPath: '/data/shared/test.csv' } as const;
-  expect((await openFiles(files, data)).warnings).toEqual([expect.stringMatching(/"code": .* set it to "category"/)]);
+  await expect(openFiles(files, data)).rejects.toThrow(/"code": .*set it to "category"/);
   expect((await openFiles(files, { ...data, columns: { code: 'category' } })).warnings).toEqual([]);
 });
