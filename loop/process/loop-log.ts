@@ -83,17 +83,11 @@ export class LoopLog {
     schedule(first, FIRST_PROGRESS_MS);
   }
 
-  /** Says why the training has ended early. See `FinishedSite`. */
+  /** See `FinishedSite`. */
   outlastedSite(): void {
-    const problem = 'a site with other data finished first, so the model omits the steps that this peer took afterward';
-    this.#write('info', `${problem}; pass max_steps on all peers, so that they end together`);
-  }
-
-  /** Says why the training has not ended early. See `FinishedSite`. */
-  ignoredSkew(): void {
     const problem =
-      "the peers' updates conflicted, but their data counts as shared, so this peer trained on after another had finished";
-    this.#write('info', `${problem}; if each site has its own data, do not split it, and pass max_steps on all peers`);
+      "the sites' data differs, so the model omits the steps that this peer took after the end of the run";
+    this.#write('info', `${problem}; end the loop once swarm.done is true`);
   }
 
   /** Writes the last line. */

@@ -239,7 +239,6 @@ export class Session {
     const result = await sidecar.finish(timerMs(timeoutSeconds), sharesData);
     this.#phase = 'finished';
     if (sidecar.hasOutlastedSite) this.#log.outlastedSite();
-    else if (sidecar.hasIgnoredSkew) this.#log.ignoredSkew();
     this.#log.ended(result);
     const failure = partialResult(result.report, options.state ?? null);
     const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds, model } = result.report;

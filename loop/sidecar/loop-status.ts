@@ -53,6 +53,11 @@ export class LoopStatusBoard {
     };
   }
 
+  /** Whether the loop splits data that all peers have. The peers are then no sites, however much their updates conflict. */
+  get splitsData(): boolean {
+    return this.mistakes.hasObserved('shared-data');
+  }
+
   /** Whether some live peer was already running when this one met it, and so had not waited for it. */
   get hasMetRunningPeer(): boolean {
     return this.#node.members.live().some(({ name, status }) => status !== null && !this.#seenWaiting.has(name));
@@ -73,8 +78,7 @@ export class LoopStatusBoard {
   /** Call after the steps of a sync have been counted. It ends the run once the swarm has done its work. */
   advance(steps: number): void {
     this.schedule?.advance(steps);
-    const { restarted, finishedSite } = this.#monitor;
-    if (this.schedule?.isComplete || restarted?.isOver || finishedSite.isOver) this.stop();
+    if (this.schedule?.isComplete || this.#monitor.restarted?.isOver) this.stop();
   }
 
   /** Call once this peer has joined. A late one has to agree only with the peers that it found running. */

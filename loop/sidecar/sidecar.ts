@@ -122,11 +122,6 @@ export class Sidecar {
     return this.#parts.monitor.finishedSite.isOver;
   }
 
-  /** See `FinishedSite`. */
-  get hasIgnoredSkew(): boolean {
-    return this.#parts.monitor.finishedSite.hasIgnoredSkew;
-  }
-
   /** Whether the peer has resumed from its state folder. */
   get isRestored(): boolean {
     return this.#parts.state?.isRestored ?? false;
@@ -313,7 +308,8 @@ export class Sidecar {
       cancel?.();
     }
     this.status.mistakes.checkAtEnd();
-    const missingShards = this.#node.metrics.swarm.samples() === 0 ? [] : this.#engine.missingShards(sharesData);
+    const hasNoSites = this.status.splitsData || this.#node.metrics.swarm.samples() === 0;
+    const missingShards = hasNoSites ? [] : this.#engine.missingShards(sharesData);
     const lacks = missingShards.length > 0 ? { missingShards } : {};
     return this.#parts.ending.report({ ...outcome, ...lacks, isMain: outcome.isMain && !outcome.cutOff }, this.#scores);
   }

@@ -69,6 +69,8 @@ const headSchema = z.tuple([
     .array(z.tuple([countField, countField]))
     .max(MAX_PEERS)
     .optional(),
+  // The initial agreement, which earlier releases did not write.
+  z.number().nullable().optional(),
 ]);
 
 /** The part of a checkpoint that the accumulator provides. */
@@ -147,7 +149,7 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
     head.dataDigest ?? null,
     run.kind === 'manifest' ? (run.elapsedMs ?? null) : null,
     [methods.strategy.length, methods.learner.length],
-    ...(head.absences ? [head.absences.skew, head.absences.missedSteps] : []),
+    ...(head.absences ? [head.absences.skew, head.absences.missedSteps, head.absences.initialAgreement ?? null] : []),
   ]);
   const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32BE(packed.length);
@@ -168,7 +170,7 @@ function openCurrent(file: ReadableBytes): Checkpoint {
   const { fields, body } = splitHead(file, headSchema);
   const [digest, described, shard, rounds, samples, samplesOfOthers, [round, drawn, atMs], ...rest] = fields;
   const [abandoned, returned, parameters, optimizerSize, dataDigest, elapsedMs, methodSizes = [0, 0], ...more] = rest;
-  const [skew = null, missedSteps] = more;
+  const [skew = null, missedSteps, initialAgreement = null] = more;
   const run: SavedRun =
     digest === null
       ? { kind: 'loop', description: decodeDescription(described) }
@@ -180,7 +182,7 @@ function openCurrent(file: ReadableBytes): Checkpoint {
     samples,
     samplesOfOthers,
     ...(dataDigest && { dataDigest }),
-    ...(missedSteps && { absences: { skew, missedSteps } }),
+    ...(missedSteps && { absences: { skew, missedSteps, ...(initialAgreement !== null && { initialAgreement }) } }),
   };
   const [learnerAt, restAt] = [methodSizes[0], methodSizes[0] + methodSizes[1]];
   if (restAt > body.length) throw invalidCheckpoint('state', 'is truncated');

@@ -49,12 +49,12 @@ export class Engine {
   readonly uplink: Uplink;
   readonly checkpoints: Checkpointer;
   readonly coverage: ShardCoverage;
+  readonly absences: SiteAbsences;
   readonly #components: EngineComponents;
   readonly #init: EngineInit;
   readonly #completion: Completion;
   readonly #forwarder: Forwarder;
   readonly #choice: ForwarderChoice;
-  readonly #absences: SiteAbsences;
   #isFinishing = false;
 
   constructor(components: EngineComponents, init: EngineInit) {
@@ -118,7 +118,7 @@ export class Engine {
     });
     this.#completion = new Completion({ node, clock, rounds: this.rounds }, config.peers);
     this.#forwarder = forwarder;
-    this.#absences = absences;
+    this.absences = absences;
     const onChange = () => {
       reporter.emit({ type: 'forwarding', forwarder: planner.forwarder?.name ?? null });
       node.announce();
@@ -192,10 +192,10 @@ export class Engine {
   /**
    * Returns the shards whose data the final model lacks, in ascending order. Call after `finish`.
    *
-   * @param sharesData Whether every peer seems to have all the data. A measured skew proves that wrong.
+   * @param sharesData Whether every peer seems to have all the data. Sites that differ prove that wrong.
    */
   missingShards(sharesData = false): number[] {
-    if (sharesData) return this.#absences.isSkewed ? this.#withoutExpelled(this.#absences.forgotten()) : [];
+    if (sharesData) return this.absences.doSitesDiffer ? this.#withoutExpelled(this.absences.forgotten()) : [];
     // A peer has no record of its own absence, so it adds what trusted peers have announced.
     const others = this.#init.config.maxUpdateNorm === null ? [...this.node.members.all()] : [];
     const announced = others.flatMap(({ status }) => status?.absentShards ?? []);
@@ -203,7 +203,7 @@ export class Engine {
   }
 
   #absentShards(): number[] {
-    return this.#withoutExpelled([...this.coverage.missing(), ...this.#absences.forgotten()]);
+    return this.#withoutExpelled([...this.coverage.missing(), ...this.absences.forgotten()]);
   }
 
   /** The model is meant to lack what an expelled peer has taught it. */

@@ -151,8 +151,8 @@ export class LearnerSync {
   }
 
   #warnIfUncorrected(): void {
-    const { engine, partitions } = this.#components;
-    if (this.#hasWarned || !partitions.isUncorrected) return;
+    const { engine, partitions, learner } = this.#components;
+    if (this.#hasWarned || !partitions.isUncorrected || learner.traits.coversShards) return;
     this.#hasWarned = true;
     const hint =
       partitions.variates === null

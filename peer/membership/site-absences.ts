@@ -4,7 +4,9 @@ import type { Members } from './members.ts';
 import type { OwnShard } from './shard-assignment.ts';
 
 /** From this skew on, a model that trains on without a site forgets what it has learned from that site. */
-export const FORGETTING_SKEW = 0.5;
+const FORGETTING_SKEW = 0.5;
+/** In `npm run simulate -- --splits`, the initial agreement is below this for split classes, and above it for random splits. */
+const MIN_RANDOM_AGREEMENT = 0.08;
 /** The others may take this many steps without a site, which is also how far apart loops of equal length end. */
 export const GRACE_STEPS = 8;
 /** The skew shows after all sites have taken about this many steps together. */
@@ -18,6 +20,8 @@ export interface SavedAbsences {
   readonly skew: number | null;
   /** Pairs of a shard and the steps that it has yet to make up. */
   readonly missedSteps: readonly (readonly [number, number])[];
+  /** See `ShardConflict.initialAgreement`. A resumed peer could not measure it again. */
+  readonly initialAgreement?: number | undefined;
 }
 
 export interface SiteAbsencesComponents {
@@ -32,6 +36,7 @@ export class SiteAbsences {
   readonly #components: SiteAbsencesComponents;
   readonly #config: Pick<SwarmConfig, 'peers' | 'batchSize'>;
   #skew: number | null = null;
+  #initialAgreement: number | undefined;
   /** For each shard, the steps that this peer has taken without it, less those since it has returned. */
   #missedSteps = new Map<number, number>();
   /** The shards that have missed more than `GRACE_STEPS`, and have not yet been back for as long. */
@@ -46,7 +51,8 @@ export class SiteAbsences {
   }
 
   /** Call after each round. `skew` is undefined if the exchange does not measure it. */
-  advance(roundSteps: number, skew: number | undefined): void {
+  advance(roundSteps: number, skew: number | undefined, initialAgreement: number | undefined): void {
+    this.#initialAgreement ??= initialAgreement;
     const { members } = this.#components;
     const { peers, batchSize } = this.#config;
     const present = this.#presentShards();
@@ -66,9 +72,24 @@ export class SiteAbsences {
     if (skew !== undefined && (isMeasured || skew >= FORGETTING_SKEW)) this.#skew = Math.max(this.#skew ?? 0, skew);
   }
 
-  /** Whether the peers' updates have shown that their data is non-IID. */
+  /** Whether each peer pulls the model toward its own data. Small random shards do too, once it overfits. */
   get isSkewed(): boolean {
     return (this.#skew ?? 0) >= FORGETTING_SKEW;
+  }
+
+  /** Whether the skew is more than sampling noise, because the peers have disagreed from the start. */
+  get doSitesDiffer(): boolean {
+    return this.isSkewed && (this.#initialAgreement ?? 1) < MIN_RANDOM_AGREEMENT;
+  }
+
+  /** Counts live peers as absent, because the others have trained on without them. */
+  markAbsent(members: readonly Member[]): void {
+    for (const { status } of members) {
+      const shard = status?.shard ?? null;
+      if (shard === null || shard >= this.#config.peers || this.#absent.has(shard)) continue;
+      this.#absent.add(shard);
+      this.#missedSteps.set(shard, GRACE_STEPS);
+    }
   }
 
   /** Returns the forgotten shards by this peer's count. If the skew is unknown, those that have hardly trained. */
@@ -81,11 +102,13 @@ export class SiteAbsences {
   save(): SavedAbsences {
     return {
       skew: this.#skew,
+      initialAgreement: this.#initialAgreement,
       missedSteps: this.#suspects().map((shard) => [shard, this.#missedSteps.get(shard) ?? 0]),
     };
   }
 
-  restore({ skew, missedSteps }: SavedAbsences): void {
+  restore({ skew, missedSteps, initialAgreement }: SavedAbsences): void {
+    this.#initialAgreement = initialAgreement;
     this.#skew = skew;
     this.#missedSteps = new Map(missedSteps.filter(([shard]) => shard < this.#config.peers));
     this.#absent = new Set(this.#missedSteps.keys());
@@ -113,7 +136,7 @@ export class SiteAbsences {
 
   /** A site that returns makes up for its absence only from its first step on. */
   #isPresent({ live, status }: Member): boolean {
-    if (status?.loop?.final) return true;
+    if (status?.loop?.final) return !this.#absent.has(status.shard!);
     return live && contributes(status) && !(status!.state === 'ready' && this.#absent.has(status!.shard!));
   }
 }

@@ -28,8 +28,8 @@ import type { Encoding, UpdateEncoder } from './update-encoder.ts';
 import { ControlVariates } from './variates/control-variates.ts';
 
 /**
- * Shards count as non-IID once the conflict (see `ConflictBoard`) has been at least `level` for `steps` steps. IID
- * shards reach that level only briefly.
+ * Sites that differ need control variates once their conflict (see `ConflictBoard`) has been at least `level` for `steps`
+ * steps.
  */
 const LASTING_CONFLICT = { level: 0.5, steps: 64 };
 /** A sync of the whole model is treated as a pass with one partition. */
@@ -82,7 +82,7 @@ export interface UploadedSteps {
 }
 
 /** What a loop reports about the steps of a round. */
-export type RoundReport = Omit<TrainedRound, 'samples' | 'lookahead' | 'skew' | 'gain'>;
+export type RoundReport = Omit<TrainedRound, 'samples' | 'lookahead' | 'skew' | 'initialAgreement' | 'gain'>;
 
 export interface CommittedSync extends RoundConditions {
   /** If the sync has ended a pass, the squared norm of the changes in that pass. Otherwise null. */
@@ -285,7 +285,7 @@ export class PartitionSync {
    * gradients, or if peers are untrusted.
    */
   get isUncorrected(): boolean {
-    return this.#uncorrectedSteps >= LASTING_CONFLICT.steps;
+    return this.#uncorrectedSteps >= LASTING_CONFLICT.steps && this.#components.engine.absences.doSitesDiffer;
   }
 
   /** Plans the first sync. The loop has to download all weights next. */
@@ -346,6 +346,7 @@ export class PartitionSync {
         lookahead,
         gain,
         skew: this.fairness.skew,
+        initialAgreement: this.fairness.detector.initialAgreement,
       });
       this.flusher.addSteps();
     }

@@ -20,13 +20,13 @@ async function descend(join: SimulatedJoin, steps: number, targetAt: (index: num
   return { w, warnings, done, outcome, isMain: swarm.isMain };
 }
 
-test('a site that trains on after another has finished cannot take over the model', async () => {
+test('finish throws if a site has taken over the model after another had finished', async () => {
   const [small, large] = await simulateLoop(
     (join, shard) => descend(join, [100, 400][shard]!, (index) => skewedTarget(shard, index), shard),
     { peers: 2, stepMs: 100 },
   );
-  expect(errorOf(small!.w)).toBeLessThan(0.4);
-  expect(large).toMatchObject({ done: true, outcome: { complete: true } });
+  const outcome = { code: 'SWARM_INCOMPLETE', message: expect.stringMatching(/shard 0.*max_steps/s) };
+  expect([small, large]).toMatchObject([{ outcome }, { done: false, outcome }]);
 });
 
 test('a peer with the same data keeps the steps that it takes alone', async () => {

@@ -7,6 +7,7 @@ import { drawSwarm } from './draw-swarm.ts';
 import { drawJob } from './exit-codes/draw-job.ts';
 import type { Tally } from './exit-codes/success-rate.ts';
 import { attemptLoops } from './own-loops/loop-trial.ts';
+import { attemptSplits } from './splits/split-trial.ts';
 import { attempt, type Violation } from './trial.ts';
 import type { Workload } from './workload.ts';
 
@@ -46,6 +47,11 @@ export function runCampaign(workload: Workload, init: CampaignInit): Promise<num
 /** Like `runCampaign`, for own loops with the default exchange. */
 export function runLoopCampaign(init: CampaignInit): Promise<number> {
   return countPassed(init, (seed) => attemptLoops(seed, init.trace));
+}
+
+/** Simulates own loops on a random split and on split classes for each seed, and returns how many seeds passed. */
+export function runSplitCampaign(init: CampaignInit): Promise<number> {
+  return countPassed(init, (seed) => attemptSplits(seed, init.trace));
 }
 
 /** Simulates one job per seed. Returns how many passed, and how many of each kind had a process that exited with 0. */

@@ -1,14 +1,21 @@
 /**
  * The fault campaign: simulates random swarms under random faults and checks their invariants.
  *
- * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops | --exit-codes]`.
+ * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops | --exit-codes | --splits]`.
  * Trace one seed with `npm run simulate -- --first S --seeds 1 --trace`.
  */
 import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { type Failure, runCampaign, runExitCodeCampaign, runLoopCampaign, type Seeds } from './campaign.ts';
+import {
+  type Failure,
+  runCampaign,
+  runExitCodeCampaign,
+  runLoopCampaign,
+  runSplitCampaign,
+  type Seeds,
+} from './campaign.ts';
 import { successRates, type Tally } from './exit-codes/success-rate.ts';
 import { syntheticWorkload } from './synthetic-workload.ts';
 
@@ -35,13 +42,17 @@ const { values } = parseArgs({
     'own-loops': { type: 'boolean', default: false },
     /** Check the models of whole jobs against their exit codes. */
     'exit-codes': { type: 'boolean', default: false },
+    /** Check that random splits are told from split classes. */
+    splits: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     /** The distance between two seeds. */
     step: { type: 'string', default: '1' },
   },
 });
 const { real, trace, 'own-loops': ownLoops, 'exit-codes': exitCodes } = values;
-const kindFlags = (['real', 'own-loops', 'exit-codes'] as const).flatMap((kind) => (values[kind] ? `--${kind}` : []));
+const kindFlags = (['real', 'own-loops', 'exit-codes', 'splits'] as const).flatMap((kind) =>
+  values[kind] ? `--${kind}` : [],
+);
 const seeds: Seeds = { first: Number(values.first), count: Number(values.seeds), step: Number(values.step) };
 
 async function runHere(send: (message: WorkerMessage) => void): Promise<void> {
@@ -50,6 +61,7 @@ async function runHere(send: (message: WorkerMessage) => void): Promise<void> {
   const onFailure = (failure: Failure) => send({ failure });
   const init = { seeds, onFailure, trace: trace ? console.log : null };
   if (exitCodes) return send(await runExitCodeCampaign(init));
+  if (values.splits) return send({ passed: await runSplitCampaign(init) });
   if (ownLoops) return send({ passed: await runLoopCampaign(init) });
   const workload = real ? await (await import('./digits-workload.ts')).digitsWorkload() : syntheticWorkload;
   send({ passed: await runCampaign(workload, init) });

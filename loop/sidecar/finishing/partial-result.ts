@@ -22,6 +22,6 @@ export function partialResult(
   const kept = state === null ? 'the model is still in memory' : `the model is still in memory, and in ${state}`;
   const fix = cutOff
     ? 'restore the connection, and start all peers again'
-    : 'train further with all peers; only if they all have the same data, use swarm.split';
+    : 'train further with all peers, and pass max_steps so that they end together; only if they all have the same data, use swarm.split';
   return { code: 'SWARM_INCOMPLETE', problem, hint: `${kept}; ${fix}` };
 }

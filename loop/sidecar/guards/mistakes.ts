@@ -7,7 +7,7 @@ import { differenceOf, type SplitData } from './data-check.ts';
 
 /**
  * What only a client can see of its loop: that the first batch came from a loader which nobody has split, that an
- * optimizer has stepped on the model, that one has stepped on a copy of it, or that it draws on data that all peers have.
+ * optimizer has stepped on the model, that one has stepped on a copy of it, or that it splits data that all peers have.
  */
 export const observations = ['unsplit-loader', 'model-optimizer', 'copy-optimizer', 'shared-data'] as const;
 export type Observation = (typeof observations)[number];

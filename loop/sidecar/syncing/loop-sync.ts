@@ -148,7 +148,7 @@ export class LoopSync {
 
   /** See `PartitionSync.isUncorrected`. */
   get isUncorrected(): boolean {
-    return this.#partitions.isUncorrected;
+    return this.#partitions.isUncorrected && !this.#components.status.splitsData;
   }
 
   /** See `LoopFairness.skew`. */
@@ -229,9 +229,9 @@ export class LoopSync {
     this.#endSync(synced, committed.passEnergy);
     probe?.onSync(synced.steps, this.loss, committed);
     // A private replica publishes nothing, so it cannot take over the model.
-    if (!this.#partitions.schedule.isPrivate) {
-      const sharesData = status.mistakes.hasObserved('shared-data');
-      monitor.finishedSite.advance(synced.steps, { skew: this.skew, passSteps: this.plan.passSteps, sharesData });
+    if (!this.#partitions.schedule.isPrivate && !status.splitsData) {
+      const conditions = { absences: engine.absences, passSteps: this.plan.passSteps, isRunOver: status.isDone };
+      monitor.finishedSite.advance(synced.steps, conditions);
     }
     status.advance(synced.steps);
     warnings.check(synced.steps);

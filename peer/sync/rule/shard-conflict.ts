@@ -18,11 +18,16 @@ const FULL = 0.5;
  * persistent, so any excess adds to the opposition, by this factor.
  */
 const MOMENTUM = { persistence: 0.8, factor: 4.5 };
+/** Later, the model begins to fit each shard's own samples, and control variates align the updates. */
+const INITIAL_WINDOWS = 3;
 
 interface Window {
   readonly own: Float32Array;
   readonly others: Float32Array;
 }
+
+/** The inner product of a window's `own` and `others`, and their energies. */
+type WindowSums = Record<'product' | 'ownEnergy' | 'othersEnergy', number>;
 
 /**
  * Detects non-IID shards from the updates alone. Their peers are in a tug of war: each keeps moving the weights in one
@@ -33,6 +38,13 @@ export class ShardConflict {
   level = 0;
   /** The energy of this peer's updates in the last window, relative to that of all others. NaN if there were none. */
   energyRatio = Number.NaN;
+  /**
+   * The cosine between this peer's first updates and those of the others. Undefined until it has been measured. Random
+   * shards agree at first, even if their sampling noise pulls them apart once the model has learned what they have in common.
+   */
+  initialAgreement: number | undefined;
+  /** The sums for that cosine. */
+  readonly #initial = { windows: 0, product: 0, ownEnergy: 0, othersEnergy: 0 };
   /** One run is sampled in every 2^periodBits entries. */
   readonly #periodBits: number;
   /** The position of each run. Those of the uniform sample come first. */
@@ -81,8 +93,9 @@ export class ShardConflict {
     const { uniform, perTensor } = this.#samples;
     const changed = (runs: readonly number[]) => runs.filter((run) => hasAny(own, run) || hasAny(earlier, run)).length;
     const all = perTensor.length > 0 && changed(perTensor) > changed(uniform) ? perTensor : uniform;
-    const { energyRatio, persistence, agreement } = measureRuns(this.#open, earlier, all);
-    this.energyRatio = energyRatio;
+    const { persistence, agreement, ...sums } = measureRuns(this.#open, earlier, all);
+    this.energyRatio = sums.ownEnergy / sums.othersEnergy;
+    this.#addInitial(sums);
     // What only this peer trains is persistent, and never opposed.
     const common = all.filter((run) => isCommon(this.#starts[run]!) && hasAny(others, run));
     const commonPersistence =
@@ -97,6 +110,16 @@ export class ShardConflict {
     fadeAndAdd(earlier, this.#last, RETENTION);
     this.#open = { own: this.#last.fill(0), others: others.fill(0) };
     this.#last = own;
+  }
+
+  #addInitial({ product, ownEnergy, othersEnergy }: WindowSums): void {
+    if (this.initialAgreement !== undefined || ownEnergy * othersEnergy === 0) return;
+    const initial = this.#initial;
+    initial.product += product;
+    initial.ownEnergy += ownEnergy;
+    initial.othersEnergy += othersEnergy;
+    if (++initial.windows === INITIAL_WINDOWS)
+      this.initialAgreement = initial.product / Math.sqrt(initial.ownEnergy * initial.othersEnergy);
   }
 
   #add(delta: Delta, into: Float32Array): void {
@@ -136,7 +159,8 @@ function measureRuns(
   { own, others }: Record<'own' | 'others', Float32Array>,
   earlier: Float32Array,
   runs: readonly number[],
-): Record<'energyRatio' | 'persistence' | 'agreement', number> {
+): WindowSums & Record<'persistence' | 'agreement', number> {
+  let product = 0;
   let ownEnergy = 0;
   let ownSigned = 0;
   let ownTotal = 0;
@@ -148,6 +172,7 @@ function measureRuns(
       const ours = own[i]!;
       const theirs = others[i]!;
       const before = earlier[i]!;
+      product += ours * theirs;
       ownEnergy += ours * ours;
       ownSigned += ours * before;
       ownTotal += Math.abs(ours * before);
@@ -157,7 +182,9 @@ function measureRuns(
     }
   }
   return {
-    energyRatio: ownEnergy / othersEnergy,
+    product,
+    ownEnergy,
+    othersEnergy,
     persistence: ownSigned / ownTotal,
     agreement: othersSigned / othersTotal,
   };

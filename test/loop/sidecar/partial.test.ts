@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { partialResult } from '../../../loop/sidecar/finishing/partial-result.ts';
-import { GRACE_STEPS } from '../../../peer/membership/site-absences.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -42,6 +41,7 @@ interface Run {
   jointSteps?: number;
   calmSteps?: number;
   sharesData?: boolean;
+  splitsData?: boolean;
 }
 
 describe('a site that leaves', () => {
@@ -49,7 +49,7 @@ describe('a site that leaves', () => {
   const target = Float32Array.from({ length: 500 }, () => random.normal());
 
   /** With a `sign` of -1, the second site pulls the weights the other way. Returns what each peer finds missing. */
-  async function missingAfter({ sign, away, back, jointSteps = 60, calmSteps = 0, sharesData = false }: Run) {
+  async function missingAfter({ sign, away, back, jointSteps = 60, calmSteps = 0, sharesData, splitsData }: Run) {
     const world = new LoopWorld(undefined, { peers: 2, size: target.length, initial: 0 });
     const train = (loop: SimulatedLoop, shard: number, steps: number) =>
       loop.train(steps, () => {
@@ -58,6 +58,7 @@ describe('a site that leaves', () => {
       });
     const missing: unknown[] = [];
     const finish = async (loops: SimulatedLoop[]) => {
+      if (splitsData) for (const { sidecar } of loops) sidecar.status.mistakes.observe('shared-data');
       for (const { report } of await Promise.all(loops.map((loop) => loop.finish(0, null, sharesData))))
         missing.push(report.missingShards);
       for (const { sidecar } of loops) await sidecar.stop();
@@ -103,6 +104,7 @@ describe('a site that leaves', () => {
 
   test.each([
     ['its data is like the other', { sign: 1, away: 100, back: 1 }],
+    ['the loops split shared data', { sign: -1, away: 40, back: 10, sharesData: true, splitsData: true }],
     ['it was away for a few steps', { sign: -1, away: 5, back: 1 }],
     ['it has been back for long enough', { sign: -1, away: 30, back: 50 }],
   ])('is not missing if %s', async (_, run) => {
@@ -110,40 +112,42 @@ describe('a site that leaves', () => {
   });
 });
 
-describe('a loop that is at step 48 when another finishes at step 160', () => {
-  /** The updates conflict for the 40 steps that both take, as those of IID shards sometimes do. */
-  async function lastStepOf({ sharesData, steps }: { sharesData: boolean; steps: number }) {
+describe('a loop that is at step 48 when a site with other data finishes at step 160', () => {
+  async function outlast({ splitsData = false, isStopped = false }) {
     const random = seededRandom(4);
     const target = Float32Array.from({ length: 500 }, () => random.normal());
     const world = new LoopWorld(undefined, { size: target.length, initial: 0 });
-    let [lastStep, hasIgnoredSkew] = [0, false];
+    const missing: unknown[] = [];
+    /** The weights of the second site's replica along its own target. */
+    const positions: number[] = [];
     await world.run(async () => {
       const loops = await world.joinAll(2, (shard) => ({ step: shard === 0 ? 120 : 8 }));
       const run = async (loop: SimulatedLoop, shard: number) => {
         const { sidecar, weights } = loop;
-        const pull = () => {
+        if (splitsData) sidecar.status.mistakes.observe('shared-data');
+        await loop.train(160 - loop.steps, () => {
           for (const [at, value] of target.entries())
             weights[at]! += 0.01 * ((-1) ** shard * value + 2 * random.normal() - weights[at]!);
-        };
-        if (sharesData) sidecar.status.mistakes.observe('shared-data');
-        while (loop.steps < (shard === 0 ? 160 : steps) && !sidecar.status.isDone) await loop.train(1, pull);
-        if (shard === 1) [lastStep, hasIgnoredSkew] = [loop.steps, sidecar.hasIgnoredSkew];
-        await loop.finish(0, null, sharesData);
+        });
+        expect(sidecar.status.isDone).toBe(isStopped && shard === 1);
+        if (isStopped) sidecar.status.stop();
+        missing.push((await loop.finish(0, null, splitsData)).report.missingShards);
+        positions.push(-weights.reduce((sum, value, at) => sum + value * target[at]!, 0) / target.length);
       };
       await Promise.all(loops.map(run));
     });
-    return { lastStep, hasIgnoredSkew };
+    return { missing, countsLaterSteps: positions[0]! > 0.4 };
   }
 
-  test('takes all its steps if the data is shared', async () => {
-    expect(await lastStepOf({ sharesData: true, steps: 160 })).toEqual({ lastStep: 160, hasIgnoredSkew: true });
+  test('takes all its steps, and both peers find that site missing', async () => {
+    expect(await outlast({})).toEqual({ missing: [[0], [0]], countsLaterSteps: true });
   });
 
-  test('ends soon after that step if it is longer, since its data then only seems to be shared', async () => {
-    expect((await lastStepOf({ sharesData: true, steps: 400 })).lastStep).toBe(160 + GRACE_STEPS);
+  test('takes all its steps without a missing site if the loops split shared data', async () => {
+    expect(await outlast({ splitsData: true })).toEqual({ missing: [undefined, undefined], countsLaterSteps: true });
   });
 
-  test('ends at once if it has data of its own', async () => {
-    expect((await lastStepOf({ sharesData: false, steps: 160 })).lastStep).toBeLessThan(48 + 2 * GRACE_STEPS);
+  test('does not spoil the model with steps after the run has been stopped', async () => {
+    expect(await outlast({ isStopped: true })).toEqual({ missing: [undefined, undefined], countsLaterSteps: false });
   });
 });

@@ -63,7 +63,7 @@ class ArraySwarm(Membership):
         self._correction_hint = "add gradients = swarm.correct(gradients) before the optimizer's update"
         self._splitter = Splitter(split, *self._share)
         if seed is not None:
-            self._shares_data = True
+            self._samples_at_random = True
             seed = own_seed(seed, self.shard, 0, self.steps)
             seed_python(seed)
             model.seed(seed)

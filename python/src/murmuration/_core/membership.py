@@ -85,7 +85,7 @@ class Membership:
         # What `finish` raises. A trainer that finishes earlier can still save its model.
         self._error: MurmurationError | None = None
         # Whether the loop draws its samples from data that all peers have, so that a missing peer takes none with it.
-        self._shares_data = self._has_reported_sharing = False
+        self._shares_data = self._samples_at_random = self._has_reported_sharing = False
         self._grids: dict[str, Any] = {}
         self._results: ResultLog | None = None
         self._compresses = bool(options.get("sparsity") or options.get("bits"))
@@ -371,7 +371,7 @@ class Membership:
         with self._requesting():
             self._evaluation.end()
             self._end_training()
-            result = self._syncs.finish(timeout, best, self._shares_data)
+            result = self._syncs.finish(timeout, best, self._shares_data or self._samples_at_random)
         self._save_state(self._state_files)
         self.is_main = result["isMain"] and self._site.is_leader
         summary, self._grids = result["summary"], result["grids"]

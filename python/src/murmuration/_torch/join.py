@@ -193,7 +193,7 @@ def join(
         swarm._check_data(loader, loader)
         swarm._track(loader)
     if seed is not None:
-        swarm._shares_data |= loader is None and not swarm._privacy.is_active
+        swarm._samples_at_random = loader is None and not swarm._privacy.is_active
         _reseed(own_seed(seed, swarm.shard, group.rank, swarm.steps))
         swarm._privacy.reseed()
     return swarm
