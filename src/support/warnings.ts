@@ -88,7 +88,7 @@ export const PEER_WARNINGS = {
   },
   TRAINING_UNPUBLISHED: {
     meaning:
-      'The final model lacks much of what this peer has learned, because a timeout or the `untrusted` option has limited [the last upload](../guides/own-loop.md#finishing).',
+      'The final model lacks over 1% of what this peer has learned, because a timeout or the `untrusted` option has limited [the last upload](../guides/own-loop.md#finishing).',
   },
   SPLIT_DATA_DIFFERS: {
     meaning:

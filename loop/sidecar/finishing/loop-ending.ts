@@ -91,9 +91,8 @@ export class LoopEnding {
     };
     status.final = own;
     node.announce();
-    const limitMs = CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY);
-    const deliver = () =>
-      closing.run({ softMs: limitMs, hardMs: limitMs, hint: 'give finish a longer timeout' }, signal);
+    const hardMs = CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY);
+    const deliver = () => closing.run({ hardMs, hint: 'give finish a longer timeout' }, signal);
     const { isPrivate } = weights.phase;
     const close = async () => {
       await this.#components.flusher.close(signal);

@@ -13,12 +13,8 @@ import { LINEAR_PEERS } from '../rule/factors.ts';
 import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
 import type { Piece } from './upload-pacer.ts';
 
-/** The passes stop when the unpublished fraction of the weight changes falls to this value or below. */
+/** The passes stop at this unpublished fraction of the weight changes. Near a minimum, the loss grows with its square. */
 const NEGLIGIBLE = 0.01;
-/** While more than this fraction is unpublished, the final model would suffer, so only a timeout ends the passes. */
-const NOTICEABLE = 0.15;
-/** While that much is unpublished, the passes are allowed this much time, however short the run was. */
-const FREE_MS = 1_000;
 /**
  * The minimum time budget of a pass. Even after the deadline, each remaining partition is published, with as many bits
  * as fit in its share of this time.
@@ -34,25 +30,15 @@ const PASS_RATE = 4.125;
  * send more bits per entry.
  */
 const MAX_LEFT_BY_PASS = 0.9;
-/** The least bits per entry of a pass that only `NOTICEABLE` justifies. Each further one has twice as many. */
-const FIRST_EXTRA_RATE = 1 / 16;
+/** A pass aims a little below `NEGLIGIBLE`, so that it does not just miss it. */
+const AIM = 0.75 * NEGLIGIBLE;
 const PROGRESS_MS = 500;
 
-/** Limits on the time that the passes take on the link. */
-export interface ClosingLimits {
-  /** Applies once the unpublished rest is too small to matter. */
-  readonly softMs: number;
-  /** What the user's timeout leaves for the passes. */
+export interface ClosingLimit {
+  /** The time on the link that the user's timeout leaves for the passes. Infinite if there is none. */
   readonly hardMs: number;
-  /** Tells the user how to raise `hardMs`. */
+  /** Tells the user how to raise it. */
   readonly hint: string;
-}
-
-/** A pass uses the time until `untilMs`, and goes on until `hardMs` if it needs that for `minRate` bits per entry. */
-interface PassLimits {
-  readonly untilMs: number;
-  readonly hardMs: number;
-  readonly minRate: number;
 }
 
 export interface ClosingPassesComponents {
@@ -64,11 +50,7 @@ export interface ClosingPassesComponents {
   readonly partitions: PartitionSync;
 }
 
-/**
- * Publishes what is left in the residual when a loop finishes. What matters is published however long it takes. At the
- * limit of that, the passes may take as long as it would take to learn the rest again. Below it, that time shrinks with
- * the square of the unpublished fraction, as its effect on the loss does near a minimum.
- */
+/** Publishes what is left in the residual when a loop finishes, until the rest is negligible or the time is up. */
 export class ClosingPasses {
   /** The fraction of this peer's training that is still in the residual, as last measured by `surveyResidual`. */
   unpublished = 0;
@@ -83,49 +65,32 @@ export class ClosingPasses {
     this.#config = config;
   }
 
-  async run({ softMs, hardMs, hint }: ClosingLimits, signal: AbortSignal): Promise<void> {
-    const { node, planner, rounds } = this.#components.engine;
+  async run({ hardMs, hint }: ClosingLimit, signal: AbortSignal): Promise<void> {
+    const { node, rounds } = this.#components.engine;
     const isOver = () => signal.aborted || rounds.isStopped;
-    const { reporter, metrics } = node;
-    const trainedMs = metrics.counters.localSteps === 0 ? 0 : this.#components.engine.steps * planner.stepMs;
-    const worthMs = () => (FREE_MS + this.unpublished * trainedMs) * Math.min(1, this.unpublished / NOTICEABLE) ** 2;
     let survey = await this.#survey();
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
-    // The time for what had to be published does not count against the worth of the rest.
-    let requiredMs = 0;
     for (; !isOver(); survey = await this.#survey()) {
-      const matters = survey.unpublished > NOTICEABLE;
-      const untilMs = Math.min(softMs, hardMs, (matters ? 0 : requiredMs) + worthMs());
-      const minRate: number = matters && before !== null ? Math.max(FIRST_EXTRA_RATE, 2 * before.rate) : 0;
-      const limits = { untilMs, hardMs, minRate };
       // `rate` is the bits per entry of the next pass. If it exceeds that of the last pass, continue even without
       // progress, because the last pass may have had too low a link estimate.
-      const { rate } = this.#plan(survey.partitions, limits, this.#spentMs, 0);
+      const { rate } = this.#plan(survey.partitions, hardMs - this.#spentMs);
       // A pass has made progress if either `unpublished` or `norm` has fallen. `unpublished` alone can stall, because
       // small tensors are quantized to zero until the large ones have shrunk.
       const isStuck: boolean =
         before !== null &&
         rate <= before.rate &&
         Math.min(survey.unpublished / before.unpublished, survey.norm / before.norm) > MAX_LEFT_BY_PASS;
-      if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= (matters ? hardMs : untilMs)) break;
-      before = { ...survey, rate: Math.min(rate, await this.#pass(survey, limits, signal)) };
-      if (matters) requiredMs = this.#spentMs;
+      if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= hardMs) break;
+      before = { ...survey, rate: Math.min(rate, await this.#pass(survey, hardMs, signal)) };
     }
     this.#reportProgress(this.#sentBytes, this.#sentBytes);
-    if (!isOver() && survey.unpublished > NOTICEABLE)
-      reporter.warn('TRAINING_UNPUBLISHED', this.#explanation(survey, hint));
+    if (!isOver() && survey.unpublished > NEGLIGIBLE)
+      node.reporter.warn('TRAINING_UNPUBLISHED', this.#explanation(survey, hint));
   }
 
-  /** Plans the rest of a pass, which may take at least `leastMs`. */
-  #plan(
-    rest: readonly SurveyedPartition[],
-    { untilMs, hardMs, minRate }: PassLimits,
-    spentMs: number,
-    leastMs: number,
-  ) {
-    const bytesUntil = (endMs: number) => Math.max(endMs - spentMs, leastMs) * this.#bytesPerMs || 0;
-    const [timely, most] = [planOf(rest, bytesUntil(untilMs)), planOf(rest, bytesUntil(hardMs), minRate)];
-    return most.rate > timely.rate ? most : timely;
+  /** Plans the rest of a pass, which may take this long, with no more bits than it needs to reach `AIM`. */
+  #plan(rest: readonly SurveyedPartition[], ms: number) {
+    return planOf(rest, Math.max(0, ms) * this.#bytesPerMs || 0, PASS_RATE * Math.log10(this.unpublished / AIM));
   }
 
   async #survey(): Promise<ResidualSurvey> {
@@ -141,7 +106,7 @@ export class ClosingPasses {
    * Publishes each partition once. Recomputes the bit rate before each piece, because the link estimate keeps
    * improving. Returns the rate of the last piece.
    */
-  async #pass({ partitions }: ResidualSurvey, limits: PassLimits, signal: AbortSignal): Promise<number> {
+  async #pass({ partitions }: ResidualSurvey, hardMs: number, signal: AbortSignal): Promise<number> {
     const { engine, clock } = this.#components;
     const { pacer } = this.#components.partitions;
     const isOver = () => signal.aborted || engine.rounds.isStopped;
@@ -158,7 +123,7 @@ export class ClosingPasses {
         if (isOver()) return lastRate;
         const rest = [partOf(partition, 1 - done), ...partitions.slice(k + 1)];
         const leastMs = (MIN_PASS_MS * (rest.length - done)) / partitions.length;
-        const { rate, bytes } = this.#plan(rest, limits, spentMs(), leastMs);
+        const { rate, bytes } = this.#plan(rest, Math.max(hardMs - spentMs(), leastMs));
         [totalBytes, lastRate] = [this.#sentBytes + bytes, rate];
         const isAlone = engine.node.members.live().length === 0;
         const { piece, share } = pacer.next(partition.index, done, isAlone ? 0 : bytesOf([partition], rate));

@@ -200,8 +200,8 @@ scenario('a slow link delivers what matters, however short the run was', SLOW, {
   await trainAll(loops, 100, range(0, SIZE), 0.01);
   const before = Math.min(...loops.map((loop) => errorOf(loop, range(0, SIZE))));
   for (const { report } of await Promise.all(loops.map((loop) => loop.finish())))
-    expect(report.unpublished).toBeLessThan(0.15);
-  expect(errorOf(loops[0]!, range(0, SIZE))).toBeLessThan(before + 0.05);
+    expect(report.unpublished).toBeLessThanOrEqual(0.01);
+  expect(errorOf(loops[0]!, range(0, SIZE))).toBeLessThan(before + 0.03);
   expect(loops[0]!.warnings).not.toContain('TRAINING_UNPUBLISHED');
 });
 
@@ -214,7 +214,7 @@ for (const steps of [1, 20]) {
     async (loops) => {
       await Promise.all(loops.map((loop) => loop.train(steps, () => nudge(loop))));
       for (const { isComplete, report } of await Promise.all(loops.map((loop) => loop.finish())))
-        expect([isComplete, report.unpublished! < 0.15]).toEqual([true, true]);
+        expect([isComplete, report.unpublished! <= 0.01]).toEqual([true, true]);
       expect(loops.flatMap(({ warnings }) => warnings)).not.toContain('CUT_OFF');
     },
   );
@@ -249,9 +249,11 @@ scenario(
   },
 );
 
-scenario('a longer run may take longer to deliver its rest', SLOW, { stepMs: 2_000 }, async (loops) => {
+scenario('a timeout that leaves a few percent unpublished is reported too', SLOW, {}, async (loops) => {
   await trainAll(loops, 100, range(0, SIZE), 0.01);
-  await expectKept(loops, range(0, SIZE));
+  const [result] = await Promise.all(loops.map((loop) => loop.finish(0, 30_000)));
+  expect(result!.report.unpublished).toBeLessThan(0.15);
+  expect(loops[0]!.warnings).toContain('TRAINING_UNPUBLISHED');
 });
 
 // A receiver that is busy during the first rounds leaves the same estimate as this link.
