@@ -40,11 +40,14 @@ export function register(swarm: object, member: Member): void {
 /** A script that ends without `leave` waits for its last checkpoints, and fails without them. */
 function saveAll(): void {
   for (const { saveAndLeave } of live.values()) {
-    saveAndLeave?.('the script has ended').catch((error: Error) => {
-      console.error(`murmuration: ${error.message}`);
-      process.exitCode ||= 1;
-    });
+    saveAndLeave?.('the script has ended').catch(failProcess);
   }
+}
+
+/** Reports a failed last checkpoint where no call can throw it. */
+export function failProcess(error: Error): void {
+  console.error(`murmuration: ${error.message}`);
+  process.exitCode ||= 1;
 }
 
 export function unregister(swarm: object): void {

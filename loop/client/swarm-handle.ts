@@ -5,7 +5,7 @@ import type { SwarmProgress } from '../sidecar/loop-schedule.ts';
 import type { SyncPlan } from '../sidecar/syncing/loop-sync.ts';
 import type { BufferFile } from './buffer-file.ts';
 import { type EvaluateOptions, evaluateShared, type PooledScores, type ScoreFunction } from './evaluation.ts';
-import { register, unregister } from './live-swarms.ts';
+import { failProcess, register, unregister } from './live-swarms.ts';
 import { describeTensor, type LoopModel } from './loop-model.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 import type { ClientProbe } from './loss-probe.ts';
@@ -258,10 +258,13 @@ export class Swarm {
       });
       if (result.hasShared) await transfer.download('shared', weights);
       await transfer.download('buffers', model.named(result.buffers));
-      await this.#saveBuffers();
+      const unsaved = await this.#saveBuffers();
       this.#isMain = result.isMain;
       this.#result = result;
       await this.#leaveBecause('the run has finished');
+      // An error would keep the script from saving its model.
+      const failure = client.saveFailure ?? unsaved;
+      if (failure && !this.#parts.isSimulated) failProcess(failure);
       if (result.incomplete !== null) throw new MurmurError(result.incomplete.failure, result.incomplete.message);
       return { ...result.summary, warnings: [...this.#warnings, ...result.summary.warnings] };
     });
@@ -295,7 +298,7 @@ export class Swarm {
     const unsaved = this.#closed === null && !this.#isSyncing ? await this.#saveBuffers() : null;
     await this.#leaveBecause(reason);
     const failure = this.#parts.client.saveFailure ?? unsaved;
-    if (failure) throw failure;
+    if (failure && this.#result === null) throw failure;
   }
 
   #leaveBecause(reason: string): Promise<void> {

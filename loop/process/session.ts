@@ -183,8 +183,8 @@ export class Session {
   async close(reason: string): Promise<void> {
     this.#buffer.unlink();
     try {
-      if (this.#phase !== 'training') return;
-      this.#log.ended(await this.#opened.sidecar.leave(reason));
+      if (this.#phase === 'training') this.#log.ended(await this.#opened.sidecar.leave(reason));
+      else if (this.#phase !== 'finished') return;
       this.#opened.requireSaved?.();
     } finally {
       await this.#opened.close();

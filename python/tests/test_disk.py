@@ -8,6 +8,7 @@ import tempfile
 import pytest
 
 import murmuration
+from murmuration._core import exit_status
 from murmuration._core import sidecar as _sidecar
 from support import ANY_PORT, finish_all, in_threads, mlp, places, sgd, train, wait_until
 
@@ -53,12 +54,14 @@ def test_a_file_size_limit_on_the_state_folder(tmp_path, monkeypatch):
         join(state=tmp_path)
 
 
-def test_an_unwritable_checkpoint_and_log_are_warnings(tmp_path, monkeypatch, caplog):
+def test_finish_returns_despite_an_unwritable_checkpoint_and_log(tmp_path, monkeypatch, caplog):
     swarm, model, optimizer = join(state=tmp_path, events="/dev/full")
     train(model, optimizer, 2)
     # The tiny model takes less of the transfer buffer than of a checkpoint.
     limit_before(monkeypatch, "finish", 4 * sum(each.numel() for each in model.parameters()))
     finish_all([swarm])
+    # The test's own process would otherwise fail when it exits.
+    exit_status.forget(str(tmp_path))
     assert re.search(rf"{tmp_path}/checkpoint: .*ulimit -f.*{TOO_LARGE}", caplog.text)
     assert re.search(r"cannot write /dev/full \(ENOSPC: the disk is full\).*; free up disk space", caplog.text)
 

@@ -21,23 +21,27 @@ log.write("never flushed")
 def main():
     model = torch.nn.Linear(2, 2)
     optimizer = torch.optim.SGD(model.parameters(), 0.1)
-    murmuration.join(model, optimizer, state="state")
+    swarm = murmuration.join(model, optimizer, state="state")
     model(torch.ones(2)).sum().backward()
     optimizer.step()
     os.mkdir(f"state/{blocked}")
     if ending == "SIGTERM":
         signal.raise_signal(signal.SIGTERM)
+    if ending == "finish":
+        swarm.finish()
 
 main()
 """
 
 
 @pytest.mark.parametrize(
-    ("ending", "blocked", "status"), [("return", "checkpoint", 1), ("SIGTERM", "loop.pt", 1), ("SIGTERM", "other", 0)]
+    ("ending", "blocked", "status"),
+    [("return", "checkpoint", 1), ("finish", "checkpoint", 1), ("SIGTERM", "loop.pt", 1), ("SIGTERM", "other", 0)],
 )
 def test_the_status_tells_whether_the_last_checkpoint_was_written(ending, blocked, status, tmp_path):
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
     command = [sys.executable, "-c", SCRIPT, ending, blocked]
     result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
     assert (result.returncode, "SAVE_FAILED" in result.stderr) == (status, status == 1), result.stderr
+    assert "Traceback" not in result.stderr
     assert (result.stdout, (tmp_path / "log").read_text()) == ("an earlier exit handler\n", "never flushed")

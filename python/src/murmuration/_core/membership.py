@@ -213,6 +213,9 @@ class Membership:
                 self._end_training()
                 if self._syncs.peer is not None:
                     self._syncs.peer.close(reason)
+                # An error from `finish` would keep the script from saving its model.
+                if self._summary is not None:
+                    self._fail_process_if_unsaved()
             finally:
                 self._cleanup.close()
                 live_swarms.unregister(self)
@@ -223,9 +226,12 @@ class Membership:
             if self._has_left:
                 return
             self._leave(reason)
-            failure = None if self._syncs.peer is None else self._syncs.peer.sidecar.save_failure
-            if failure is not None and self._state is not None and self._summary is None:
-                exit_status.record(self._state["folder"], failure)
+            self._fail_process_if_unsaved()
+
+    def _fail_process_if_unsaved(self) -> None:
+        failure = None if self._syncs.peer is None else self._syncs.peer.sidecar.save_failure
+        if failure is not None and self._state is not None:
+            exit_status.record(self._state["folder"], failure)
 
     def _save_state(self, files: Iterable[StateFile], is_last: bool = False) -> None:
         problems = [problem for each in files if (problem := each.save()) is not None]
@@ -276,7 +282,7 @@ class Membership:
 
     def _raise_if_unsaved(self) -> None:
         peer = self._syncs.peer
-        if peer is not None and peer.sidecar.save_failure is not None:
+        if peer is not None and peer.sidecar.save_failure is not None and self._summary is None:
             raise peer.sidecar.save_failure
 
     def _join(self, parameters: Iterable[object], options: dict[str, Any], broadcast_buffers: bool) -> None:
@@ -372,7 +378,7 @@ class Membership:
             self._evaluation.end()
             self._end_training()
             result = self._syncs.finish(timeout, best, self._shares_data or self._samples_at_random)
-        self._save_state(self._state_files)
+        self._save_state(self._state_files, is_last=True)
         self.is_main = result["isMain"] and self._site.is_leader
         summary, self._grids = result["summary"], result["grids"]
         self._best_loss = result["bestLoss"]
