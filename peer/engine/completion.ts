@@ -1,9 +1,11 @@
 import { waitUntil } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
+import { describeMember } from '../events/event-reporter.ts';
 import type { PeerEvent } from '../events/events.ts';
 import { contributes, type Member } from '../membership/member.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import { shutDownGracefully } from './graceful-shutdown.ts';
+import { HangWatch, HUNG_AFTER_MS } from './hang-watch.ts';
 import type { RoundDriver } from './round-driver.ts';
 import type { SwarmNode } from './swarm-node.ts';
 
@@ -41,9 +43,13 @@ function activityOf({ status }: Member): string {
 export class Completion {
   /** Whether this peer has published its last update. Its status then lists the updates that it has applied. */
   isStopped = false;
+  /** The peers for which this one has stopped waiting, because their loop hangs. */
+  abandoned: readonly Member[] = [];
   readonly #components: { readonly node: SwarmNode; readonly clock: Clock; readonly rounds: RoundDriver };
   readonly #planned: number;
   #hasBegun = false;
+  /** Whether this peer has already given the others time to stop. */
+  #hasWaited = false;
 
   constructor(components: { node: SwarmNode; clock: Clock; rounds: RoundDriver }, planned: number) {
     this.#components = components;
@@ -53,6 +59,7 @@ export class Completion {
   /** Waits until all peers in reach have the same updates. */
   async finish({ reason, signal, overtime, busyMs = 0, afterTraining, close }: FinishOptions): Promise<Completeness> {
     const { node, rounds } = this.#components;
+    this.#hasWaited = afterTraining !== undefined;
     await close?.();
     if (afterTraining !== undefined) signal.throwIfAborted();
     this.#begin(reason);
@@ -66,11 +73,12 @@ export class Completion {
     const departed = this.#departedEarly(companions);
     const unseen = this.#endedUnseen();
     if (complete) this.#warnOfOtherModels(departed, unseen);
+    const hung = this.abandoned.filter((member) => !this.#agrees(member));
     // A peer that started behind may still be receiving old status messages of peers that have long finished.
     const differs = (member: Member) => !(this.#agrees(member) ?? !node.exchange.hasStartedBehind);
     const behind = isCovered || signal.aborted ? [] : node.members.live().filter(differs);
     return {
-      complete: complete && departed.length === 0 && unseen.length === 0,
+      complete: complete && departed.length + unseen.length + hung.length === 0,
       cutOff: cutOff || this.#isOutnumberedBy([...departed, ...unseen, ...behind]),
     };
   }
@@ -128,7 +136,9 @@ export class Completion {
     await this.#waitForTrainers(signal);
     const hasGivenUp = split.isCutOff;
     // A lost peer that returns is awaited again. A new one is not, since other peers may have left without meeting it.
-    const known = new Set([...members.all()].filter(({ status }) => contributes(status)));
+    const known = new Set([...members.all()].filter(({ status }) => contributes(status))).difference(
+      new Set(this.abandoned),
+    );
     const awaits = (member: Member) => isFinishing(member) || known.has(member);
     const hasStopped = (member: Member) => !awaits(member) || Boolean(member.status?.applied);
     const hasAll = ({ status }: Member) => status?.applied?.digest === exchange.inbox.taken.digest();
@@ -155,7 +165,10 @@ export class Completion {
     const { node, clock } = this.#components;
     const { members, reporter, split } = node;
     const isTraining = (member: Member) => !isFinishing(member);
+    const watch = new HangWatch(clock);
     const training = () => members.live().filter(isTraining);
+    // Status messages keep arriving from a peer that hangs, so no timer is needed.
+    const isOver = () => training().filter((member) => !watch.hangs(member)).length === 0;
     const cancel = clock.after(LATE_MS, () => {
       const hint = 'to exit sooner, give finish a timeout or call leave instead';
       for (const member of training()) {
@@ -163,11 +176,16 @@ export class Completion {
       }
     });
     try {
-      do await waitUntil(() => training().length === 0, members.changes, signal);
+      do await waitUntil(isOver, members.changes, signal);
       while ((await split.awaitReunion(signal)) || (await split.awaitRecentlyLost(isTraining, signal)));
       signal.throwIfAborted();
     } finally {
       cancel();
+    }
+    this.abandoned = training().filter((member) => watch.hangs(member));
+    for (const member of this.abandoned) {
+      const problem = `${describeMember(member)} has taken no step for ${HUNG_AFTER_MS / 60_000} minutes`;
+      reporter.warn('INCOMPLETE', `${problem}, so this peer finishes without it`);
     }
   }
 
@@ -194,6 +212,7 @@ export class Completion {
           planned: this.#planned,
           published: () => exchange.published,
           alone,
+          hasWaited: this.#hasWaited,
           awaits,
           mayResume,
           // Updates are also relayed in the direct topology if this peer has no connection to some live peer.

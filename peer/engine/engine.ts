@@ -178,9 +178,11 @@ export class Engine {
   }
 
   /** Ends the run together with the other peers. See `Completion.finish`. */
-  finish(options: FinishOptions): Promise<Completeness> {
+  async finish(options: FinishOptions): Promise<Completeness> {
     this.#isFinishing = true;
-    return this.#completion.finish(options);
+    const completeness = await this.#completion.finish(options);
+    this.absences.markAbsent(this.#completion.abandoned);
+    return completeness;
   }
 
   /** Returns to training after `finish`. */

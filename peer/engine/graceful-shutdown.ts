@@ -51,6 +51,8 @@ export interface GracefulShutdownInit {
   readonly published: () => number;
   /** Whether this peer is leaving while the others keep training. */
   readonly alone: boolean;
+  /** Whether it has waited for them already, so that `STOP_GRACE_MS` would only exceed the user's timeout. */
+  readonly hasWaited?: boolean;
   /** Whether other peers relay this peer's updates, so that delivering them to its subscribers is enough. */
   readonly relayed: boolean;
   /** Whether a peer that has drained may return to training, because the final model misses the target. */
@@ -125,7 +127,7 @@ export async function shutDownGracefully(
     again.notify();
   });
   init.announce();
-  if (init.alone && members.live().length > 0) await sleep(clock, STOP_GRACE_MS);
+  if (init.alone && !init.hasWaited && members.live().length > 0) await sleep(clock, STOP_GRACE_MS);
   while (!timeout.hasElapsed) {
     if (init.waiting()) {
       await init.absorb();

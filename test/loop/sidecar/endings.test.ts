@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { HUNG_AFTER_MS } from '../../../peer/engine/hang-watch.ts';
 import { packTuple } from '../../../protocols/flat-tuple.ts';
 import { statusTopic } from '../../../protocols/status/constants.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
@@ -55,6 +56,34 @@ test('a peer whose partners have finished and exited unseen is not complete', ()
     world.hub.partition();
     expect(await first!.finish(10)).toMatchObject({ isComplete: false, isMain: false, report: { cutOff: true } });
     expect(first!.warnings).toContain('INCOMPLETE');
+  });
+});
+
+test('finish gives up on a loop that hangs, but not on one that pauses for minutes', () => {
+  const world = new LoopWorld();
+  return world.run(async () => {
+    const [first, pausing, hung] = (await world.joinAll(3)) as [SimulatedLoop, SimulatedLoop, SimulatedLoop];
+    await Promise.all(world.loops.map((loop) => loop.train(24)));
+    const finishAfterPause = () => world.pass(HUNG_AFTER_MS / 3).then(() => pausing.finish(10));
+    const results = await Promise.all([first.finish(), finishAfterPause()]);
+    const outcome = { model: 'shared', cutOff: false, fingerprint: results[0].report.fingerprint };
+    expect(results).toMatchObject(Array(2).fill({ isComplete: false, report: outcome }));
+    const problems = first.events.flatMap((event) =>
+      event.type === 'warning' && event.code === 'INCOMPLETE' ? event : [],
+    );
+    expect(problems).toMatchObject([{ message: expect.stringMatching(/shard 2 .* has taken no step/) }]);
+    expect((await hung.finish(10)).report.cutOff).toBe(true);
+  });
+});
+
+test('a peer whose updates have arrived leaves as soon as finish times out', () => {
+  const world = new LoopWorld();
+  return world.run(async () => {
+    const [first] = await world.joinAll(2);
+    await Promise.all(world.loops.map((loop) => loop.train(10)));
+    const startMs = world.clock.nowMs();
+    expect((await first!.finish(0, 2_000)).report.model).toBe('own');
+    expect(world.clock.nowMs() - startMs).toBeLessThan(2_100);
   });
 });
 
