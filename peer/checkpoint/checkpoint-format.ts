@@ -69,8 +69,8 @@ const headSchema = z.tuple([
     .array(z.tuple([countField, countField]))
     .max(MAX_PEERS)
     .optional(),
-  // The initial agreement, which earlier releases did not write.
-  z.number().nullable().optional(),
+  // Whether the peers disagreed at first. Earlier releases did not write it.
+  z.literal([0, 1]).nullable().optional(),
 ]);
 
 /** The part of a checkpoint that the accumulator provides. */
@@ -134,6 +134,7 @@ function formatOf(file: ReadableBytes): Format {
 
 function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: CheckpointContent): Generator<Uint8Array> {
   const { progress, residual, optimizer, methods = NO_METHODS } = content;
+  const disagreed = head.absences?.disagreedAtFirst;
   const packed = packTuple([
     run.kind === 'manifest' ? Buffer.from(run.digest, 'hex') : null,
     run.kind === 'manifest' ? Buffer.from(run.json!) : encodeDescription(run.description),
@@ -149,7 +150,9 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
     head.dataDigest ?? null,
     run.kind === 'manifest' ? (run.elapsedMs ?? null) : null,
     [methods.strategy.length, methods.learner.length],
-    ...(head.absences ? [head.absences.skew, head.absences.missedSteps, head.absences.initialAgreement ?? null] : []),
+    ...(head.absences
+      ? [head.absences.skew, head.absences.missedSteps, disagreed === undefined ? null : Number(disagreed)]
+      : []),
   ]);
   const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32BE(packed.length);
@@ -170,7 +173,7 @@ function openCurrent(file: ReadableBytes): Checkpoint {
   const { fields, body } = splitHead(file, headSchema);
   const [digest, described, shard, rounds, samples, samplesOfOthers, [round, drawn, atMs], ...rest] = fields;
   const [abandoned, returned, parameters, optimizerSize, dataDigest, elapsedMs, methodSizes = [0, 0], ...more] = rest;
-  const [skew = null, missedSteps, initialAgreement = null] = more;
+  const [skew = null, missedSteps, disagreed = null] = more;
   const run: SavedRun =
     digest === null
       ? { kind: 'loop', description: decodeDescription(described) }
@@ -182,7 +185,9 @@ function openCurrent(file: ReadableBytes): Checkpoint {
     samples,
     samplesOfOthers,
     ...(dataDigest && { dataDigest }),
-    ...(missedSteps && { absences: { skew, missedSteps, ...(initialAgreement !== null && { initialAgreement }) } }),
+    ...(missedSteps && {
+      absences: { skew, missedSteps, ...(disagreed !== null && { disagreedAtFirst: disagreed === 1 }) },
+    }),
   };
   const [learnerAt, restAt] = [methodSizes[0], methodSizes[0] + methodSizes[1]];
   if (restAt > body.length) throw invalidCheckpoint('state', 'is truncated');

@@ -114,7 +114,7 @@ export class RoundDriver {
     delays.round(clock.nowMs() - this.#beganMs);
     counters.round(round, clock.nowMs());
     swarm.trained(round.samples);
-    absences.advance(localSteps, round.skew, round.initialAgreement);
+    absences.advance(localSteps, round.skew, round.disagreedAtFirst);
     if (!planner.isPinned) node.metrics.bottleneck.round(planner.limit);
     planner.isSkewed = (round.skew ?? 0) >= SKEWED_LABELS;
     planner.recordSteps(computeMs / localSteps, round.pausedMs ?? 0);

@@ -5,8 +5,6 @@ import type { OwnShard } from './shard-assignment.ts';
 
 /** From this skew on, a model that trains on without a site forgets what it has learned from that site. */
 const FORGETTING_SKEW = 0.5;
-/** In `npm run simulate -- --splits`, the initial agreement is below this for split classes, and above it for random splits. */
-const MIN_RANDOM_AGREEMENT = 0.08;
 /** The others may take this many steps without a site, which is also how far apart loops of equal length end. */
 export const GRACE_STEPS = 8;
 /** The skew shows after all sites have taken about this many steps together. */
@@ -20,8 +18,8 @@ export interface SavedAbsences {
   readonly skew: number | null;
   /** Pairs of a shard and the steps that it has yet to make up. */
   readonly missedSteps: readonly (readonly [number, number])[];
-  /** See `ShardConflict.initialAgreement`. A resumed peer could not measure it again. */
-  readonly initialAgreement?: number | undefined;
+  /** See `ShardConflict.disagreedAtFirst`. A resumed peer could not measure it again. */
+  readonly disagreedAtFirst?: boolean | undefined;
 }
 
 export interface SiteAbsencesComponents {
@@ -36,7 +34,7 @@ export class SiteAbsences {
   readonly #components: SiteAbsencesComponents;
   readonly #config: Pick<SwarmConfig, 'peers' | 'batchSize'>;
   #skew: number | null = null;
-  #initialAgreement: number | undefined;
+  #disagreedAtFirst: boolean | undefined;
   /** For each shard, the steps that this peer has taken without it, less those since it has returned. */
   #missedSteps = new Map<number, number>();
   /** The shards that have missed more than `GRACE_STEPS`, and have not yet been back for as long. */
@@ -51,8 +49,8 @@ export class SiteAbsences {
   }
 
   /** Call after each round. `skew` is undefined if the exchange does not measure it. */
-  advance(roundSteps: number, skew: number | undefined, initialAgreement: number | undefined): void {
-    this.#initialAgreement ??= initialAgreement;
+  advance(roundSteps: number, skew: number | undefined, disagreedAtFirst: boolean | undefined): void {
+    this.#disagreedAtFirst ??= disagreedAtFirst;
     const { members } = this.#components;
     const { peers, batchSize } = this.#config;
     const present = this.#presentShards();
@@ -79,16 +77,17 @@ export class SiteAbsences {
 
   /** Whether the skew is more than sampling noise, because the peers have disagreed from the start. */
   get doSitesDiffer(): boolean {
-    return this.isSkewed && (this.#initialAgreement ?? 1) < MIN_RANDOM_AGREEMENT;
+    return this.isSkewed && this.#disagreedAtFirst === true;
   }
 
-  /** Counts live peers as absent, because the others have trained on without them. */
+  /** Counts live peers as absent, because the others have gone on without them. */
   markAbsent(members: readonly Member[]): void {
-    for (const { status } of members) {
+    for (const { status, samples } of members) {
       const shard = status?.shard ?? null;
       if (shard === null || shard >= this.#config.peers || this.#absent.has(shard)) continue;
       this.#absent.add(shard);
       this.#missedSteps.set(shard, GRACE_STEPS);
+      if (samples < MEASURING_STEPS * this.#config.batchSize) this.#leftEarly.add(shard);
     }
   }
 
@@ -102,13 +101,13 @@ export class SiteAbsences {
   save(): SavedAbsences {
     return {
       skew: this.#skew,
-      initialAgreement: this.#initialAgreement,
+      disagreedAtFirst: this.#disagreedAtFirst,
       missedSteps: this.#suspects().map((shard) => [shard, this.#missedSteps.get(shard) ?? 0]),
     };
   }
 
-  restore({ skew, missedSteps, initialAgreement }: SavedAbsences): void {
-    this.#initialAgreement = initialAgreement;
+  restore({ skew, missedSteps, disagreedAtFirst }: SavedAbsences): void {
+    this.#disagreedAtFirst = disagreedAtFirst;
     this.#skew = skew;
     this.#missedSteps = new Map(missedSteps.filter(([shard]) => shard < this.#config.peers));
     this.#absent = new Set(this.#missedSteps.keys());

@@ -17,8 +17,8 @@ export interface TrainedRound {
   readonly pausedMs?: number;
   /** How far the shard is from IID, in [0, 1]: the measured conflict. Defaults to 0. */
   readonly skew?: number | undefined;
-  /** See `ShardConflict.initialAgreement`. */
-  readonly initialAgreement?: number | undefined;
+  /** See `ShardConflict.disagreedAtFirst`. */
+  readonly disagreedAtFirst?: boolean | undefined;
   /** The reason why the round's steps were discarded. Omitted if they were kept. */
   readonly discarded?: string;
 }

@@ -82,7 +82,7 @@ export interface UploadedSteps {
 }
 
 /** What a loop reports about the steps of a round. */
-export type RoundReport = Omit<TrainedRound, 'samples' | 'lookahead' | 'skew' | 'initialAgreement' | 'gain'>;
+export type RoundReport = Omit<TrainedRound, 'samples' | 'lookahead' | 'skew' | 'disagreedAtFirst' | 'gain'>;
 
 export interface CommittedSync extends RoundConditions {
   /** If the sync has ended a pass, the squared norm of the changes in that pass. Otherwise null. */
@@ -346,7 +346,7 @@ export class PartitionSync {
         lookahead,
         gain,
         skew: this.fairness.skew,
-        initialAgreement: this.fairness.detector.initialAgreement,
+        disagreedAtFirst: this.fairness.detector.disagreedAtFirst,
       });
       this.flusher.addSteps();
     }

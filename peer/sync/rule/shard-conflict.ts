@@ -20,14 +20,19 @@ const FULL = 0.5;
 const MOMENTUM = { persistence: 0.8, factor: 4.5 };
 /** Later, the model begins to fit each shard's own samples, and control variates align the updates. */
 const INITIAL_WINDOWS = 3;
+/**
+ * In those windows, the cosine with the others' updates is compared with the cosine with this peer's own earlier ones. In
+ * simulations, their ratio was below this for 19 of 20 splits by class, and above it for random shards of 200 samples or more.
+ */
+const MIN_COMMON_SHARE = 0.17;
 
 interface Window {
   readonly own: Float32Array;
   readonly others: Float32Array;
 }
 
-/** The inner product of a window's `own` and `others`, and their energies. */
-type WindowSums = Record<'product' | 'ownEnergy' | 'othersEnergy', number>;
+/** The inner product of a window's `own` and `others`, their energies, and the cosine of `own` with its history. */
+type WindowSums = Record<'product' | 'ownEnergy' | 'othersEnergy' | 'ownCosine', number>;
 
 /**
  * Detects non-IID shards from the updates alone. Their peers are in a tug of war: each keeps moving the weights in one
@@ -39,11 +44,10 @@ export class ShardConflict {
   /** The energy of this peer's updates in the last window, relative to that of all others. NaN if there were none. */
   energyRatio = Number.NaN;
   /**
-   * The cosine between this peer's first updates and those of the others. Undefined until it has been measured. Random
-   * shards agree at first, even if their sampling noise pulls them apart once the model has learned what they have in common.
+   * Whether this peer's first updates had a direction that the others did not share. Undefined until it has been measured.
+   * Random shards agree at first. Their sampling noise pulls them apart only once the model overfits.
    */
-  initialAgreement: number | undefined;
-  /** The sums for that cosine. */
+  disagreedAtFirst: boolean | undefined;
   readonly #initial = { windows: 0, product: 0, ownEnergy: 0, othersEnergy: 0 };
   /** One run is sampled in every 2^periodBits entries. */
   readonly #periodBits: number;
@@ -112,14 +116,15 @@ export class ShardConflict {
     this.#last = own;
   }
 
-  #addInitial({ product, ownEnergy, othersEnergy }: WindowSums): void {
-    if (this.initialAgreement !== undefined || ownEnergy * othersEnergy === 0) return;
+  #addInitial({ product, ownEnergy, othersEnergy, ownCosine }: WindowSums): void {
+    if (this.disagreedAtFirst !== undefined || ownEnergy * othersEnergy === 0) return;
     const initial = this.#initial;
     initial.product += product;
     initial.ownEnergy += ownEnergy;
     initial.othersEnergy += othersEnergy;
-    if (++initial.windows === INITIAL_WINDOWS)
-      this.initialAgreement = initial.product / Math.sqrt(initial.ownEnergy * initial.othersEnergy);
+    if (++initial.windows < INITIAL_WINDOWS) return;
+    const cosine = initial.product / Math.sqrt(initial.ownEnergy * initial.othersEnergy);
+    this.disagreedAtFirst = cosine < MIN_COMMON_SHARE * ownCosine;
   }
 
   #add(delta: Delta, into: Float32Array): void {
@@ -161,6 +166,7 @@ function measureRuns(
   runs: readonly number[],
 ): WindowSums & Record<'persistence' | 'agreement', number> {
   let product = 0;
+  let earlierEnergy = 0;
   let ownEnergy = 0;
   let ownSigned = 0;
   let ownTotal = 0;
@@ -173,6 +179,7 @@ function measureRuns(
       const theirs = others[i]!;
       const before = earlier[i]!;
       product += ours * theirs;
+      earlierEnergy += before * before;
       ownEnergy += ours * ours;
       ownSigned += ours * before;
       ownTotal += Math.abs(ours * before);
@@ -185,6 +192,7 @@ function measureRuns(
     product,
     ownEnergy,
     othersEnergy,
+    ownCosine: ownSigned / Math.sqrt(ownEnergy * earlierEnergy),
     persistence: ownSigned / ownTotal,
     agreement: othersSigned / othersTotal,
   };

@@ -2,6 +2,7 @@ import { type Random, seededRandom } from '../../../src/support/random.ts';
 import type { DrawnSplit } from './draw-split.ts';
 
 const CLASSES = 12;
+const TEST_SAMPLES = 2_000;
 
 export interface Sample {
   readonly input: Float32Array;
@@ -31,6 +32,16 @@ export class Classification {
   draw(random: Random, part = 0, parts = 1): Sample {
     const label = part + parts * random.below(CLASSES / parts);
     return { label, input: this.#centers[label]!.map((center) => center + random.normal()) };
+  }
+
+  /** Returns the accuracy on new samples of all classes. */
+  accuracy(weights: Float32Array): number {
+    const random = seededRandom('test samples');
+    const isRight = ({ input, label }: Sample) => {
+      const probabilities = this.#forward(weights, input).at(-1)!;
+      return probabilities[label] === Math.max(...probabilities);
+    };
+    return Array.from({ length: TEST_SAMPLES }, () => this.draw(random)).filter(isRight).length / TEST_SAMPLES;
   }
 
   /** Returns the gradient of the mean cross-entropy. */

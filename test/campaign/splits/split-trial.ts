@@ -9,19 +9,28 @@ import { type DrawnSplit, drawSplit } from './draw-split.ts';
 const RATES = { sgd: 0.1, momentum: 0.01, adam: 0.003 };
 /** Split classes show at once, but the slower peers must also outlast the fastest. */
 const SPLIT_CLASSES_STEPS = 200;
+/** The accuracy that a model may lose without an error, as in the campaign of exit codes. */
+const TOLERANCE = 0.1;
 
 /** Runs a seed on a random split, where all steps must count, and on split classes, which must be detected. */
 export async function attemptSplits(seed: number, trace: ((line: string) => void) | null): Promise<Violation[]> {
   const split = drawSplit(seed);
   trace?.(JSON.stringify(split));
   const mixed = await runSplit(split, 'random');
-  const apart = await runSplit({ ...split, steps: SPLIT_CLASSES_STEPS }, 'by class');
-  trace?.(JSON.stringify({ mixed, apart }));
+  const short = { ...split, steps: SPLIT_CLASSES_STEPS };
+  const apart = await runSplit(short, 'by class');
+  // Sites that agree at first are not told from random shards. They must not cost much if one finishes early.
+  const together = apart.every(({ lacksSites }) => lacksSites)
+    ? null
+    : await runSplit({ ...short, stepMs: split.stepMs.map(() => split.stepMs[0]!) }, 'by class');
+  trace?.(JSON.stringify({ mixed, apart, together }));
   const problems = {
     'steps on a random split were ignored': mixed.some(({ ignoredSteps }) => ignoredSteps > 0),
     'a random split was taken for sites': mixed.some(({ lacksSites, isUncorrected }) => lacksSites || isUncorrected),
     'steps on split classes were ignored': apart.some(({ ignoredSteps }) => ignoredSteps > 0),
-    'split classes were not detected': apart.some(({ lacksSites }) => !lacksSites),
+    'split classes were not detected': apart.every(({ skew }) => skew < 0.5),
+    'a site was forgotten without an error':
+      together !== null && apart[0]!.accuracy < together[0]!.accuracy - TOLERANCE,
   };
   return Object.entries(problems).flatMap(([problem, isFound]) => (isFound ? { checker: 'splits', problem } : []));
 }
@@ -38,19 +47,27 @@ async function runSplit(split: DrawnSplit, kind: 'random' | 'by class') {
     // The simulated loop has control variates only for vectors.
     ...(!hasVariates && { shapes: task.shapes }),
   });
-  const outcomes: { ignoredSteps: number; isUncorrected: boolean; lacksSites: boolean }[] = [];
+  const outcomes: {
+    ignoredSteps: number;
+    isUncorrected: boolean;
+    lacksSites: boolean;
+    skew: number;
+    accuracy: number;
+  }[] = [];
   const run = async (loop: SimulatedLoop, shard: number) => {
     const random = seededRandom(`samples ${split.seed} ${shard}`);
     const draw = () => (kind === 'random' ? task.draw(random) : task.draw(random, shard, stepMs.length));
     const step = stepOf(split, task, loop, Array.from({ length: samplesPerPeer }, draw));
-    let isUncorrected = false;
+    let [isUncorrected, skew] = [false, 0];
     while (loop.steps < steps && !loop.sidecar.status.isDone) {
       await loop.train(1, step);
       isUncorrected ||= loop.sidecar.sync.isUncorrected;
+      skew = Math.max(skew, loop.sidecar.sync.skew);
     }
     const ignoredSteps = steps - loop.steps;
     const { report } = await loop.finish();
-    outcomes[shard] = { ignoredSteps, isUncorrected, lacksSites: report.missingShards !== undefined };
+    const lacksSites = report.missingShards !== undefined;
+    outcomes[shard] = { ignoredSteps, isUncorrected, lacksSites, skew, accuracy: task.accuracy(loop.weights) };
   };
   await world.run(async () => {
     const loops = await world.joinAll(stepMs.length, (shard) => ({ stepMs: stepMs[shard]! }));

@@ -34,6 +34,14 @@ test('a site that starts late, or has left before a restart, is not missing', ()
   });
 });
 
+test('a site that hangs before its first step is missing', () => {
+  const world = new LoopWorld();
+  return world.run(async () => {
+    const [first] = await world.joinAll(2);
+    expect((await first!.finish(50)).report.missingShards).toEqual([1]);
+  });
+});
+
 interface Run {
   sign: number;
   away: number;
