@@ -22,9 +22,9 @@ const MOMENTUM = { persistence: 0.8, factor: 4.5 };
 const INITIAL_WINDOWS = 3;
 /**
  * In those windows, the cosine with the others' updates is compared with the cosine with this peer's own earlier ones. In
- * simulations, their ratio was below this for 19 of 20 splits by class, and above it for random shards of 200 samples or more.
+ * simulations, their ratio was below this for most splits by class, and above it for random shards of 200 samples or more.
  */
-const MIN_COMMON_SHARE = 0.17;
+const MIN_COMMON_SHARE = 0.1;
 
 interface Window {
   readonly own: Float32Array;

@@ -79,11 +79,13 @@ export class Classification {
         let sum = 0;
         for (let i = 0; i < inputs.length; i++) sum += weights[at++]! * inputs[i]!;
         sum += weights[at++]!;
-        outputs[row] = layer + 1 < this.shapes.length ? Math.max(0, sum) : Math.exp(sum);
+        outputs[row] = layer + 1 < this.shapes.length ? Math.max(0, sum) : sum;
       }
       values.push(outputs);
     }
-    const odds = values.pop()!;
+    const logits = values.pop()!;
+    const largest = Math.max(...logits);
+    const odds = logits.map((logit) => Math.exp(logit - largest));
     const total = odds.reduce((sum, each) => sum + each);
     return [...values, odds.map((each) => each / total)];
   }

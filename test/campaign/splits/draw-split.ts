@@ -19,7 +19,7 @@ export function drawSplit(seed: number) {
     separation: pick(1.5, 2, 4),
     hidden: pick(0, 24),
     batch: pick(16, 32, 64),
-    steps: pick(300, 600),
+    steps: pick<number>(300, 600),
     optimizer: pick('sgd', 'momentum', 'adam'),
     rateFactor: pick(0.3, 1, 3),
     warmupSteps: pick(1, 1, 40),
