@@ -90,7 +90,9 @@ export class ClosingPasses {
 
   /** Plans the rest of a pass, which may take this long, with no more bits than it needs to reach `AIM`. */
   #plan(rest: readonly SurveyedPartition[], ms: number) {
-    return planOf(rest, Math.max(0, ms) * this.#bytesPerMs || 0, PASS_RATE * Math.log10(this.unpublished / AIM));
+    // A sparse pass would hardly shrink a residual that lies in a few rows. Dense ones have whole bits.
+    const extraBits = Math.max(0, Math.ceil(PASS_RATE * Math.log10(this.unpublished / AIM) - MIN_DENSE_RATE));
+    return planOf(rest, Math.max(0, ms) * this.#bytesPerMs || 0, MIN_DENSE_RATE + extraBits);
   }
 
   async #survey(): Promise<ResidualSurvey> {
