@@ -46,7 +46,10 @@ const stepSize = z.number().min(0).nullable().optional();
 /** A client has one stage, or two on an accelerator. */
 const stage = count.max(1);
 
-const lanes = z.array(z.tuple([count, count, count]).readonly()).min(1).readonly();
+const lanes = z
+  .array(z.tuple([count, count, count]).readonly())
+  .min(1)
+  .readonly();
 /** See `DataReport`. */
 const data = z
   .strictObject({

@@ -185,8 +185,8 @@ export class Session {
   async close(reason: string): Promise<void> {
     this.#buffer.unlink();
     try {
-      if (this.#phase !== 'training') return;
-      this.#log.ended(await this.#opened.sidecar.leave(reason));
+      if (this.#phase === 'training') this.#log.ended(await this.#opened.sidecar.leave(reason));
+      else if (this.#phase !== 'finished') return;
       this.#opened.requireSaved?.();
     } finally {
       await this.#opened.close();
@@ -242,9 +242,8 @@ export class Session {
     const result = await sidecar.finish(timerMs(timeoutSeconds), sharesData);
     this.#phase = 'finished';
     if (sidecar.hasOutlastedSite) this.#log.outlastedSite();
-    else if (sidecar.hasIgnoredSkew) this.#log.ignoredSkew();
     this.#log.ended(result);
-    const failure = partialResult(result.report, options.state ?? null);
+    const failure = partialResult(result.report, options.state ?? null, sidecar.status.splitsData);
     const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds, model } = result.report;
     const summary = {
       fingerprint,

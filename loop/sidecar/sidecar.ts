@@ -16,6 +16,7 @@ import { meanLoss, scoredShards } from './evaluation/pooling.ts';
 import type { UntrainedTensors } from './evaluation/scored-tensors.ts';
 import type { Outcome } from './finishing/final-model.ts';
 import type { SidecarResult } from './finishing/loop-ending.ts';
+import { lostShares } from './finishing/lost-shares.ts';
 import type { LoopProbe } from './guards/loop-probe.ts';
 import { RestartedLoop } from './guards/restarted-loop.ts';
 import { type StartSource, startLoop } from './joining/loop-startup.ts';
@@ -30,8 +31,6 @@ const CHECKPOINT_POLL_MS = 1_000;
 /** The fingerprint is checked at this interval, plus a time per parameter that keeps its cost near 1%. */
 const CHECK_MS = 30_000;
 const CHECK_MS_PER_PARAMETER = 2e-4;
-/** A fixed share counts as trained on if its peer has taken this fraction of another's steps before it was lost. */
-const MIN_FIXED_SHARE_STEPS = 0.9;
 
 export interface Activity {
   readonly step: number;
@@ -127,11 +126,6 @@ export class Sidecar {
   /** See `FinishedSite`. */
   get hasOutlastedSite(): boolean {
     return this.#parts.monitor.finishedSite.isOver;
-  }
-
-  /** See `FinishedSite`. */
-  get hasIgnoredSkew(): boolean {
-    return this.#parts.monitor.finishedSite.hasIgnoredSkew;
   }
 
   /** Whether the peer has resumed from its state folder. */
@@ -354,19 +348,8 @@ export class Sidecar {
   }
 
   #missingShards(sharesData: boolean): number[] {
-    // Loops with a shared total of steps have done all of it, and one that was stopped has asked for no more.
-    const unfinished = this.status.isDone ? [] : this.data.unfinishedShards();
-    const abandoned = this.hasFixedShare ? this.#abandonedShards() : [];
-    return this.#engine.missingShards(sharesData, [...unfinished, ...abandoned]);
-  }
-
-  /** Returns the lost shards that got a fixed share, and have taken far fewer steps on it than this peer. */
-  #abandonedShards(): number[] {
-    const { members, metrics } = this.#node;
-    const stepsOf = (shard: number) =>
-      Math.max(0, ...[...members.all()].flatMap(({ status, samples }) => (status?.shard === shard ? samples : [])));
-    const isShort = (steps: number) => steps > 0 && steps < MIN_FIXED_SHARE_STEPS * metrics.swarm.own;
-    return this.data.lostShards.filter((shard) => isShort(stepsOf(shard)));
+    if (!this.status.splitsData) return this.#engine.missingShards(sharesData);
+    return lostShares(this.#engine, { isDone: this.status.isDone, hasFixedShare: this.hasFixedShare });
   }
 
   #supervise(task: Promise<unknown>): void {

@@ -71,7 +71,8 @@ const headSchema = z.tuple([
     .array(z.tuple([countField, countField]))
     .max(MAX_PEERS)
     .optional(),
-  // Since version 6.
+  // Since version 6: whether the peers disagreed at first, and the account of shared data.
+  z.literal([0, 1]).nullable().optional(),
   ledgerField(MAX_PEERS * LANES_PER_SHARE).optional(),
 ]);
 
@@ -136,6 +137,9 @@ function formatOf(file: ReadableBytes): Format {
 
 function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: CheckpointContent): Generator<Uint8Array> {
   const { progress, residual, optimizer, methods = NO_METHODS } = content;
+  const disagreed = head.absences?.disagreedAtFirst;
+  const { skew = null, missedSteps = [] } = head.absences ?? {};
+  const absences = [skew, missedSteps, disagreed === undefined ? null : Number(disagreed)];
   const packed = packTuple([
     run.kind === 'manifest' ? Buffer.from(run.digest, 'hex') : null,
     run.kind === 'manifest' ? Buffer.from(run.json!) : encodeDescription(run.description),
@@ -151,7 +155,7 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
     head.dataDigest ?? null,
     run.kind === 'manifest' ? (run.elapsedMs ?? null) : null,
     [methods.strategy.length, methods.learner.length],
-    ...(head.absences || head.data ? [head.absences?.skew ?? null, head.absences?.missedSteps ?? []] : []),
+    ...(head.absences || head.data ? absences : []),
     ...(head.data ? [encodeLedger(head.data)] : []),
   ]);
   const length = Buffer.alloc(LENGTH_BYTES);
@@ -173,7 +177,7 @@ function openCurrent(file: ReadableBytes): Checkpoint {
   const { fields, body } = splitHead(file, headSchema);
   const [digest, described, shard, rounds, samples, samplesOfOthers, [round, drawn, atMs], ...rest] = fields;
   const [abandoned, returned, parameters, optimizerSize, dataDigest, elapsedMs, methodSizes = [0, 0], ...more] = rest;
-  const [skew = null, missedSteps, data] = more;
+  const [skew = null, missedSteps, disagreed = null, data] = more;
   const run: SavedRun =
     digest === null
       ? { kind: 'loop', description: decodeDescription(described) }
@@ -185,7 +189,9 @@ function openCurrent(file: ReadableBytes): Checkpoint {
     samples,
     samplesOfOthers,
     ...(dataDigest && { dataDigest }),
-    ...(missedSteps && { absences: { skew, missedSteps } }),
+    ...(missedSteps && {
+      absences: { skew, missedSteps, ...(disagreed !== null && { disagreedAtFirst: disagreed === 1 }) },
+    }),
     ...(data && { data }),
   };
   const [learnerAt, restAt] = [methodSizes[0], methodSizes[0] + methodSizes[1]];

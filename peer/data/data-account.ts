@@ -128,13 +128,13 @@ export class DataAccount {
     this.#announce();
   }
 
-  /** Returns the lost shards whose shares are well behind those of the loops that have finished, this one included. */
+  /** Returns the shards, lost or hung, whose shares are well behind those of this loop and the others that have finished. */
   unfinishedShards(): number[] {
     const set = this.#latest;
     if (set === undefined) return [];
     const view = this.#currentView();
-    const finished = [this.#shard.number, ...view.holders.finished].flatMap(lanesOfShare);
-    const goal = hindmost(finished.map((lane) => this.#positionOf(view, set, lane)));
+    const finished = [this.#shard.number, ...view.holders.finished];
+    const goal = hindmost(finished.flatMap(lanesOfShare).map((lane) => this.#positionOf(view, set, lane)));
     const itemsAt = (position: LanePosition) => itemsBefore(position, set.size / this.#init.shares);
     const negligible = Math.max(NEGLIGIBLE_STEPS * set.itemsPerStep, NEGLIGIBLE_SHARE * itemsAt(goal));
     const shortfallOf = (lane: number) => {
@@ -143,7 +143,7 @@ export class DataAccount {
       if (set.size === 0 && position[1] !== goal[1]) return position[1] < goal[1] ? Number.POSITIVE_INFINITY : 0;
       return Math.max(0, itemsAt(goal) - itemsAt(position)) / LANES_PER_SHARE;
     };
-    return this.lostShards.filter(
+    return Array.from({ length: this.#init.shares }, (_, shard) => shard).filter(
       (shard) => lanesOfShare(shard).reduce((sum, lane) => sum + shortfallOf(lane), 0) > negligible,
     );
   }

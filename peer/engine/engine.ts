@@ -51,12 +51,12 @@ export class Engine {
   readonly checkpoints: Checkpointer;
   readonly coverage: ShardCoverage;
   readonly data: DataAccount;
+  readonly absences: SiteAbsences;
   readonly #components: EngineComponents;
   readonly #init: EngineInit;
   readonly #completion: Completion;
   readonly #forwarder: Forwarder;
   readonly #choice: ForwarderChoice;
-  readonly #absences: SiteAbsences;
   #isFinishing = false;
 
   constructor(components: EngineComponents, init: EngineInit) {
@@ -123,7 +123,7 @@ export class Engine {
     });
     this.#completion = new Completion({ node, clock, rounds: this.rounds }, config.peers);
     this.#forwarder = forwarder;
-    this.#absences = absences;
+    this.absences = absences;
     const onChange = () => {
       reporter.emit({ type: 'forwarding', forwarder: planner.forwarder?.name ?? null });
       node.announce();
@@ -183,9 +183,11 @@ export class Engine {
   }
 
   /** Ends the run together with the other peers. See `Completion.finish`. */
-  finish(options: FinishOptions): Promise<Completeness> {
+  async finish(options: FinishOptions): Promise<Completeness> {
     this.#isFinishing = true;
-    return this.#completion.finish(options);
+    const completeness = await this.#completion.finish(options);
+    this.absences.markAbsent(this.#completion.abandoned);
+    return completeness;
   }
 
   /** Returns to training after `finish`. */
@@ -197,12 +199,10 @@ export class Engine {
   /**
    * Returns the shards whose data the final model lacks, in ascending order. Call after `finish`.
    *
-   * @param sharesData Whether every peer seems to have all the data. A measured skew proves that wrong.
-   * @param unfinished The shards whose shares of that data nobody has finished.
+   * @param sharesData Whether every peer seems to have all the data. Sites that differ prove that wrong.
    */
-  missingShards(sharesData = false, unfinished: readonly number[] = []): number[] {
-    const forgotten = this.#absences.isSkewed ? this.#absences.forgotten() : [];
-    if (sharesData) return this.#withoutExpelled([...new Set([...unfinished, ...forgotten])].sort((a, b) => a - b));
+  missingShards(sharesData = false): number[] {
+    if (sharesData) return this.absences.doSitesDiffer ? this.withoutExpelled(this.absences.forgotten()) : [];
     // A peer has no record of its own absence, so it adds what trusted peers have announced.
     const others = this.#init.config.maxUpdateNorm === null ? [...this.node.members.all()] : [];
     const announced = others.flatMap(({ status }) => status?.absentShards ?? []);
@@ -210,11 +210,11 @@ export class Engine {
   }
 
   #absentShards(): number[] {
-    return this.#withoutExpelled([...this.coverage.missing(), ...this.#absences.forgotten()]);
+    return this.withoutExpelled([...this.coverage.missing(), ...this.absences.forgotten()]);
   }
 
   /** The model is meant to lack what an expelled peer has taught it. */
-  #withoutExpelled(shards: readonly number[]): number[] {
+  withoutExpelled(shards: readonly number[]): number[] {
     const expelled = this.node.exchange.expulsions?.shards ?? [];
     return shards.filter((shard) => !expelled.includes(shard));
   }

@@ -88,11 +88,11 @@ export const PEER_WARNINGS = {
   },
   TRAINING_UNPUBLISHED: {
     meaning:
-      'The final model lacks much of what this peer has learned, because a timeout or the `untrusted` option has limited [the last upload](../guides/own-loop.md#finishing).',
+      'The final model lacks over 1% of what this peer has learned, because a timeout or the `untrusted` option has limited [the last upload](../guides/own-loop.md#finishing).',
   },
   SPLIT_DATA_DIFFERS: {
     meaning:
-      'Another peer splits a data set with other inputs, or seeds its augmentation differently. The message names [what differs](../guides/own-loop.md#different-data-on-each-peer).',
+      'The data set of another peer computes other inputs, or seeds its augmentation differently. The message names [what differs](../guides/own-loop.md#different-data-on-each-peer).',
   },
   SCHEDULE_UNFINISHED: {
     meaning:

@@ -1,7 +1,7 @@
 /**
  * The fault campaign: simulates random swarms under random faults and checks their invariants.
  *
- * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops | --exit-codes | --samples]`.
+ * Run it with `npm run simulate -- --seeds N [--first S] [--real | --own-loops | --exit-codes | --samples | --splits]`.
  * Trace one seed with `npm run simulate -- --first S --seeds 1 --trace`.
  */
 import { fork } from 'node:child_process';
@@ -14,6 +14,7 @@ import {
   runExitCodeCampaign,
   runLoopCampaign,
   runSampleCampaign,
+  runSplitCampaign,
   type Seeds,
 } from './campaign.ts';
 import { successRates, type Tally } from './exit-codes/success-rate.ts';
@@ -44,13 +45,15 @@ const { values } = parseArgs({
     'exit-codes': { type: 'boolean', default: false },
     /** Check that whole jobs train on all of their shared data. */
     samples: { type: 'boolean', default: false },
+    /** Check that random splits are told from split classes. */
+    splits: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     /** The distance between two seeds. */
     step: { type: 'string', default: '1' },
   },
 });
 const { real, trace, 'own-loops': ownLoops, 'exit-codes': exitCodes } = values;
-const kindFlags = (['real', 'own-loops', 'exit-codes', 'samples'] as const).flatMap((kind) =>
+const kindFlags = (['real', 'own-loops', 'exit-codes', 'samples', 'splits'] as const).flatMap((kind) =>
   values[kind] ? `--${kind}` : [],
 );
 const seeds: Seeds = { first: Number(values.first), count: Number(values.seeds), step: Number(values.step) };
@@ -62,6 +65,7 @@ async function runHere(send: (message: WorkerMessage) => void): Promise<void> {
   const init = { seeds, onFailure, trace: trace ? console.log : null };
   if (exitCodes) return send(await runExitCodeCampaign(init));
   if (values.samples) return send(await runSampleCampaign(init));
+  if (values.splits) return send({ passed: await runSplitCampaign(init) });
   if (ownLoops) return send({ passed: await runLoopCampaign(init) });
   const workload = real ? await (await import('./digits-workload.ts')).digitsWorkload() : syntheticWorkload;
   send({ passed: await runCampaign(workload, init) });

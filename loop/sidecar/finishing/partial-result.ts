@@ -13,6 +13,7 @@ const DIFFERS = {
 export function partialResult(
   { model, cutOff, missingShards }: Pick<PeerReport, 'model' | 'cutOff' | 'missingShards'>,
   state: string | null,
+  splitsData = false,
 ): Failure | null {
   if (model === 'own') return null;
   if (!cutOff && missingShards === undefined) return model === 'differs' ? DIFFERS : null;
@@ -22,6 +23,8 @@ export function partialResult(
   const kept = state === null ? 'the model is still in memory' : `the model is still in memory, and in ${state}`;
   const fix = cutOff
     ? 'restore the connection, and start all peers again'
-    : 'train further with all peers; only if they all have the same data, use swarm.split';
+    : splitsData
+      ? 'start all peers again with state folders, or pass max_steps and iterate over the share, so that the others can take it over'
+      : 'train further with all peers, and pass max_steps so that they end together; only if they all have the same data, use swarm.split';
   return { code: 'SWARM_INCOMPLETE', problem, hint: `${kept}; ${fix}` };
 }
