@@ -20,9 +20,7 @@ import { matrixLayoutOf } from './matrix-layout.ts';
 import type { PeerComponents, Rounds, RoundsInit } from './rounds.ts';
 import { WeightTransfer } from './weight-transfer.ts';
 
-/** The closing passes may lengthen a run by this fraction, unless much of its training is unpublished. */
-const CLOSING_SHARE = 0.05;
-/** They may then go on for this long after the run's time limit. */
+/** The closing passes may go on for this long after the run's time limit. */
 const CLOSING_OVERTIME_MS = 60_000;
 /** Before it sees that the run is over, a peer may be busy with a few steps, a checkpoint and an evaluation. */
 const BUSY = { steps: 4, msPerParameter: 2e-3 };
@@ -158,14 +156,13 @@ export class DefaultRounds implements Rounds {
   }
 
   async #close(signal: AbortSignal): Promise<void> {
-    const { node, planner, steps } = this.engine;
+    const { node } = this.engine;
     await this.#partitions.flusher.close(signal);
     if (this.#partitions.schedule.isPrivate) return;
     // The others wait for a finishing peer for as long as its updates move, but not for one that still trains.
     node.enter('finishing');
-    const softMs = node.metrics.counters.localSteps === 0 ? 0 : CLOSING_SHARE * steps * planner.stepMs;
-    const hardMs = Math.max(softMs, this.#leftMs() + CLOSING_OVERTIME_MS);
-    await this.#sync.guarded(() => this.#closing.run({ softMs, hardMs, hint: 'raise limits.seconds' }, signal));
+    const hardMs = this.#leftMs() + CLOSING_OVERTIME_MS;
+    await this.#sync.guarded(() => this.#closing.run({ hardMs, hint: 'raise limits.seconds' }, signal));
   }
 
   #supervise(task: Promise<void>): void {
