@@ -240,7 +240,7 @@ export interface LoopSummary {
   readonly bytesReceived: number;
   /** The total time for which syncs blocked the loop. */
   readonly blockedSeconds: number;
-  /** The fraction of this replica's change since the start that the final model lacks. Above 0.15, a warning says why. */
+  /** The fraction of this replica's change since the start that the final model lacks. Above 0.01, a warning says why. */
   readonly unpublished: number;
   /** The codes of the warnings that the peer has given, such as `LINK_TOO_SLOW`. */
   readonly warnings: readonly string[];

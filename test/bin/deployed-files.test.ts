@@ -39,6 +39,7 @@ interface Settings {
   scrape_configs: {
     job_name: string;
     scrape_interval: \`\${number}s\`;
+    authorization: { credentials_file: string };
     static_configs: { targets: \`\${string}:\${number}\`[] }[];
   }[];
 }

@@ -3,6 +3,7 @@ import { cp, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { openCheckpoint } from '../../peer/checkpoint/checkpoint-format.ts';
 import { parametersOf } from '../../trainer/formats/mur/container.ts';
 import { openContainer } from '../../trainer/machine/container-file.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
@@ -131,6 +132,17 @@ test('a stored checkpoint with the state of methods resumes on its own data, and
   expect([changed.status, changed.stderr]).toEqual([2, expect.stringContaining('was written for other data')]);
   await workplace.write('table.csv', table);
   const { peer } = await train('five/state', 'five/manifest.json');
+  expect(peer.event('finished')).toMatchObject({ report: { samples: 640, accuracy: 1 } });
+});
+
+test('a stored checkpoint with an account of shared data resumes', async () => {
+  const { data } = openCheckpoint(await readFile(released('checkpoint-6/state/checkpoint')), 0).head;
+  const lanes = [14, 14, 13, 13, 13, 13].map((taken, lane) => [lane, 7, taken]);
+  expect(data).toEqual({ shares: 1, handovers: [], sets: [{ size: 80, ordinal: 0, lanes }] });
+  await cp(released('checkpoint-6'), workplace.path('six'), { recursive: true });
+  await cp(released('checkpoint-5/table.csv'), workplace.path('table.csv'));
+  const { peer } = await train('six/state', released('checkpoint-5/manifest.json'));
+  expect(peer.event('restored')).toMatchObject({ samples: 640 });
   expect(peer.event('finished')).toMatchObject({ report: { samples: 640, accuracy: 1 } });
 });
 

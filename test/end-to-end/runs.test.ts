@@ -26,6 +26,7 @@ const summaryKeys = [
   ],
   ...['vectorsEqual', 'appliedShareWhileRunning', 'relayedShare', 'peers', 'warnings', 'warningMessages'],
   ...['trainingSeconds', 'trainingSamples', 'startupSeconds', 'pausesSeconds', 'lacksEarlierLogs', 'missingLogs'],
+  'stopReason',
 ];
 const peerKeys = [
   'complete',

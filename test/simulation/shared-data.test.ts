@@ -1,6 +1,9 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
 import { type Failure, runSampleCampaign } from '../campaign/campaign.ts';
+import { Workplace } from '../end-to-end/workplace.ts';
+
+const workplace = new Workplace();
 
 /** Seeds of `npm run simulate -- --samples`. */
 test.each([
@@ -15,4 +18,27 @@ test.each([
   const { tally } = await runSampleCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
   expect(failures).toEqual([]);
   expect(tally[0]!.hasSucceeded).toBe(true);
+});
+
+test('the others learn the part of a text that a crashed peer had', async () => {
+  const parts = ['alpha beta gamma delta ', 'ONE TWO THREE FOUR ', '1234 5678 9012 ', '!?#* &%+= ;:()'];
+  const text = (length: number) => parts.map((part) => part.repeat(length / part.length)).join('');
+  await workplace.write('train.txt', text(40_000));
+  await workplace.write('test.txt', text(2_000));
+  await workplace.write(
+    'parts.mjs',
+    `import { transformer } from 'murmuration';
+    export default {
+      name: 'parts', peers: 4, mode: 'simulated',
+      model: transformer({ vocabulary: 256, context: 8, width: 16, heads: 1, blocks: 1 }),
+      data: { kind: 'text', path: 'train.txt', testPath: 'test.txt', tokens: 'bytes', context: 8, test: 400 },
+      training: { optimizer: 'adamw', learningRate: 0.01, batchSize: 8 },
+      limits: { samples: 9600 },
+      simulation: { faults: [{ kind: 'crash', atMs: 300, peer: 2 }] },
+    };`,
+  );
+  const { stdout, stderr } = await workplace.run('run', 'parts.mjs', '--json');
+  expect(stdout, stderr).not.toBe('');
+  // An undisturbed run has 0.30, and one without that part has over 2.
+  expect(JSON.parse(stdout.trimEnd().split('\n').at(-1)!).peers[0].loss).toBeLessThan(0.35);
 });

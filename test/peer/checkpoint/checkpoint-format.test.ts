@@ -36,7 +36,7 @@ test('a checkpoint is rejected if it is truncated or any bit is changed', async 
       await fieldAtFault(() => readCheckpoint(bytes.slice(0, bit >> 3), context));
     }),
   );
-  expect(await fieldAtFault(() => readCheckpoint(bytes.with(7, 0x36), context))).toBe('version');
+  expect(await fieldAtFault(() => readCheckpoint(bytes.with(7, 0x37), context))).toBe('version');
 });
 
 test('a checkpoint is rejected if it belongs to a different model', async () => {

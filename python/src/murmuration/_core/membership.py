@@ -48,7 +48,7 @@ class Summary(TypedDict):
     blocked_seconds: float
     """The total time for which syncs held up the loop. On a GPU, it is measured in the device's queue."""
     unpublished: float
-    """The fraction of this replica's change since the start that the final model lacks. Above 0.15, it warns."""
+    """The fraction of this replica's change since the start that the final model lacks. Above 0.01, it warns."""
     warnings: list[str]
     """The codes of the warnings that the peer has given, such as `LINK_TOO_SLOW`."""
 
