@@ -257,8 +257,12 @@ export class RoundPlanner {
   }
 
   #allowedOn({ bytesPerMs }: MeasuredLink): number {
-    const budget = (this.#components.budget() ?? Number.POSITIVE_INFINITY) / Math.max(1, this.copies);
-    return Math.min(LINK_SHARE * 1000 * bytesPerMs, BUDGET_SHARE * budget);
+    return Math.min(LINK_SHARE * 1000 * bytesPerMs, this.budgetedBytesPerSecond);
+  }
+
+  /** The bytes of updates per second that the budget allows, on any link. */
+  get budgetedBytesPerSecond(): number {
+    return BUDGET_SHARE * ((this.#components.budget() ?? Number.POSITIVE_INFINITY) / Math.max(1, this.copies));
   }
 
   /**

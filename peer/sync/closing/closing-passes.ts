@@ -128,7 +128,8 @@ export class ClosingPasses {
         const { rate, bytes } = this.#plan(rest, Math.max(hardMs - spentMs(), leastMs));
         [totalBytes, lastRate] = [this.#sentBytes + bytes, rate];
         const isAlone = engine.node.members.live().length === 0;
-        const { piece, share } = pacer.next(partition.index, done, isAlone ? 0 : bytesOf([partition], rate));
+        const wholeBytes = isAlone ? 0 : bytesOf([partition], rate);
+        const { piece, share } = pacer.next(partition.index, done, wholeBytes, engine.planner.budgetedBytesPerSecond);
         const sentBytes = await this.#publish(partition, piece, rate);
         pacer.sent(sentBytes);
         this.#sentBytes += sentBytes;

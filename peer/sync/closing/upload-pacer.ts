@@ -7,6 +7,9 @@ const UPDATE_MS = 1_000;
 const FIRST_BYTES = 2 ** 12;
 /** Smaller updates would be mostly headers and acknowledgments. */
 const MIN_BYTES = 2 ** 11;
+/** An update is sent at once and charged afterward, so it may hold only this much of a budget, unless it is this small. */
+const BURST_MS = 500;
+const MIN_BUDGETED_BYTES = 2 ** 8;
 
 /** One of `partitions` equal ranges of the model. */
 export type Piece = Pick<UpdatePart, 'partition' | 'partitions'>;
@@ -40,11 +43,18 @@ export class UploadPacer {
    *
    * @param done The fraction that earlier pieces have covered.
    * @param bytes The size of an update of the whole partition.
+   * @param budget The bytes of updates per second that the user allows.
    */
-  next(partition: number, done: number, bytes: number): { piece: Piece; share: number } {
+  next(
+    partition: number,
+    done: number,
+    bytes: number,
+    budget = Number.POSITIVE_INFINITY,
+  ): { piece: Piece; share: number } {
     this.#adapt();
+    const maxBytes = Math.min(this.maxBytes, Math.max(MIN_BUDGETED_BYTES, (budget * BURST_MS) / 1000));
     let pieces = 1;
-    while (2 * pieces <= this.#maxPieces && (bytes / pieces > this.maxBytes || !Number.isInteger(done * pieces)))
+    while (2 * pieces <= this.#maxPieces && (bytes / pieces > maxBytes || !Number.isInteger(done * pieces)))
       pieces *= 2;
     const piece = { partition: (partition + done) * pieces, partitions: this.#partitions * pieces };
     return { piece, share: 1 / pieces };
