@@ -48,10 +48,17 @@ export class Passes {
   /** The lanes at the latest draw of the latest pass. A loop that breaks out of a pass gives up the rest of those. */
   #seen: readonly Draw[] = [];
   #taken = 0;
+  /** The value of `#taken` at the latest step, or at the start of a later pass. */
+  #counted = 0;
+  #trained = 0;
   #steps = 0;
+  #hasPassSteps = false;
+  #innerPasses = 0;
+  readonly #set: DataSetId;
 
   constructor(data: SplitData, set: DataSetId) {
     this.#data = data;
+    this.#set = set;
     this.cursor = new DataCursor(set);
   }
 
@@ -67,6 +74,9 @@ export class Passes {
   /** Yields the items of the next pass. An item that is not taken counts as past the end of its share. */
   *next(): Generator<Draw> {
     const { cursor } = this;
+    if (this.#hasPassSteps) return yield* this.#innerPass();
+    this.#counted = this.#taken;
+    if (this.#steps === 0) cursor.start = { epoch: this.#epoch, index: 0 };
     for (const draw of this.#seen) cursor.endEpoch(draw, this.#epoch - 1);
     this.#data.open.add(this);
     try {
@@ -76,6 +86,7 @@ export class Passes {
       if (this.#taken === taken && this.#data.skipsEpochs) yield* this.#epochOf(this.#nextEpoch());
     } finally {
       this.#data.open.delete(this);
+      this.#hasPassSteps = false;
     }
   }
 
@@ -86,10 +97,21 @@ export class Passes {
 
   afterStep(): void {
     this.#steps++;
+    this.#trained += this.#taken - this.#counted;
+    this.#counted = this.#taken;
+    this.#hasPassSteps = true;
   }
 
   report(): DataReport['sets'] {
-    return this.cursor.report(this.#taken / this.#steps).sets;
+    return this.cursor.report(this.#trained / this.#steps).sets;
+  }
+
+  /** A pass in the middle of a training pass, such as an evaluation, leaves the account alone. */
+  *#innerPass(): Generator<Draw> {
+    const inner = new Passes(new SplitData({ ...this.#data.deal, sets: [] }, false), this.#set);
+    inner.#epoch = this.#epoch + this.#innerPasses++;
+    yield* inner.next();
+    this.#counted = this.#taken;
   }
 
   #nextEpoch(): number {

@@ -209,3 +209,19 @@ def test_peers_that_read_a_stream_with_different_numbers_of_workers_are_refused(
         return outcome_of(lambda: murmuration.join(mlp(), loader=loader, **options).finish())
 
     assert all("the number of workers" in each for each in in_threads(peer, (0, 2), places(2)))
+
+
+@pytest.mark.parametrize("kind", ["list", "stream", "shuffled loader", "stream with workers"])
+def test_an_evaluation_in_the_middle_of_an_epoch_changes_no_epoch(kind):
+    whole, loop, evaluated = Loop(kind, 1), Loop(kind, 1), []
+    epochs = [loop.train(on_step=lambda step: step == 2 and evaluated.append(samples_of(loop.share))) for _ in range(2)]
+    assert epochs == [whole.train(), whole.train()]
+    assert min(map(len, evaluated)) >= SIZE // 3
+
+
+def test_an_iterator_that_the_loop_has_kept_after_a_look_does_not_stop_the_account():
+    loop = Loop("shuffled loader", 0)
+    kept = iter(loop.share)
+    next(kept)
+    loop.account.deal = deal_of([0, 1, 2])
+    assert sorted(loop.train()) == list(range(SIZE))

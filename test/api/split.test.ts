@@ -60,6 +60,20 @@ describe.each(kinds)('the shares of %s', (_, split) => {
     expect([await train(later, resumed), await train(later, resumed)]).toEqual([epochs[1]!.slice(7), epochs[2]]);
   });
 
+  test('are not disturbed by an evaluation in the middle of an epoch', async () => {
+    const [data, whole] = [dataOf(1), split(dataOf(1))];
+    const share = split(data);
+    for (let epoch = 0; epoch < 2; epoch++) {
+      const trained = [];
+      for await (const item of share) {
+        trained.push(item);
+        data.afterStep();
+        if (trained.length === 2) expect((await collect(share)).length).toBeGreaterThanOrEqual(16);
+      }
+      expect(trained).toEqual(await collect(whole));
+    }
+  });
+
   test('include the rest of a lost share, even if that is behind', async () => {
     const [lost, survivor] = [dataOf(2), dataOf(0)];
     const before = await train(lost, split(lost), 3);

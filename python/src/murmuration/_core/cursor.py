@@ -47,7 +47,9 @@ class Cursor:
         # Each drawn item, or end of an epoch, as its lane, the position after it, and its number of items.
         self._pending: collections.deque[tuple[int, Position, int]] = collections.deque()
         self._pass_items = 0
-        self._is_open = self._is_exhausted = False
+        # The readers of the latest pass, until it ends.
+        self._open: _Readers | None = None
+        self._is_exhausted = False
         self._lock = threading.RLock()
 
     @property
@@ -58,6 +60,10 @@ class Cursor:
     def is_resumed(self) -> bool:
         """Whether another process has trained on this peer's lanes, and this one has not yet."""
         return self.steps == 0 and self.first() > (0, LANES - 1)
+
+    @property
+    def is_in_training_pass(self) -> bool:
+        return self.pass_steps > 0 and (self._open is not None or self.is_delivering)
 
     def first(self) -> Position:
         """Returns the position of the next item."""
@@ -72,8 +78,7 @@ class Cursor:
 
     def draw(self, last_epoch: int, open_share: Open) -> Iterator[Any]:
         """Yields the items up to the end of an epoch. Call `end_pass` before the next call."""
-        readers = _Readers(open_share)
-        self._is_open = True
+        readers = self._open = _Readers(open_share)
         try:
             while True:
                 with self._lock:
@@ -92,7 +97,8 @@ class Cursor:
                 if is_item:
                     yield item
         finally:
-            self._is_open = False
+            if self._open is readers:
+                self._open = None
 
     def end_pass(self, next_epoch: int | None) -> None:
         """Gives up what the last pass has left of the epochs before `next_epoch`. With None, it is drawn again."""
@@ -118,7 +124,7 @@ class Cursor:
         with self._lock:
             # A loader that reads ahead reaches the end before the last steps of its pass.
             is_draining = self._is_exhausted and bool(self._pending) and (self.pass_steps > 0 or self.is_delivering)
-            if not (self._is_open or is_draining):
+            if self._open is None and not is_draining:
                 return False
             self.steps += 1
             self.pass_steps += 1

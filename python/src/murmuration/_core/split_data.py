@@ -78,7 +78,7 @@ class Passes:
         self.min_items = 1
         """A loader that drops its last batch yields nothing from fewer."""
         self._last_epoch: int | None = None
-        self._skipped_epochs = 0
+        self._skipped_epochs = self._inner_passes = 0
         self._is_resumed = False
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -123,12 +123,19 @@ class Passes:
             self.is_active = False
 
     def _begin(self, epoch: int) -> int | None:
-        """Returns the epoch in the account, or None if the loop repeats an epoch."""
+        """Returns the epoch in the account, or None for a pass inside another one, or one that repeats an epoch."""
         cursor, last = self.cursor, self._last_epoch
+        if cursor.is_in_training_pass:
+            self._inner_passes += 1
+            return None
+        if last is not None:
+            # Those are no epochs, because a resumed loop does not make them again.
+            self._skipped_epochs -= max(0, min(self._inner_passes, epoch + self._skipped_epochs - last - 1))
+        self._inner_passes = 0
         epoch += self._skipped_epochs
-        if last is None:
+        if cursor.steps == 0:
             cursor.start = max(cursor.start, (epoch, 0))
-        elif epoch <= last and cursor.pass_steps > 0:
+        elif last is not None and epoch <= last and cursor.pass_steps > 0:
             self.is_active = False
             return None
         # A resumed loop may look at its data before it trains.

@@ -29,8 +29,7 @@ class DealtLoader:
         own = loader.dataset
         if not isinstance(own, StreamShare):
             return iterate(loader)
-        data, epoch = self.passes.data, own.epoch
-        own.set_epoch(epoch + 1)
+        data, epoch = self.passes.data, own.next_pass()
 
         def open_share(share: int, epoch: int, first: int) -> Iterator[Any]:
             if own.place == (share, data.shares):
@@ -41,11 +40,8 @@ class DealtLoader:
 
         def whole(first_epoch: int = epoch) -> Iterator[Any]:
             # Only the loader itself keeps persistent workers. They read the epoch when they begin.
-            own.set_epoch(first_epoch)
-            try:
-                yield from iterate(loader)
-            finally:
-                own.set_epoch(epoch + 1)
+            own.read_epoch(first_epoch)
+            return iterate(loader)
 
         return self.passes.run(epoch, open_share, whole)
 

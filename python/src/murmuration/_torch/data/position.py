@@ -121,6 +121,10 @@ class Position:
         loader.__class__ = type(original.__name__, (original,), members)
 
     def _run_pass(self, loader: DataLoader[Any], iterator: Callable[[], object]) -> Iterator[Any]:
+        if self.dealt is not None and self.dealt.passes.is_active and self.dealt.passes.cursor.is_in_training_pass:
+            # The loop evaluates on its training data in the middle of an epoch.
+            yield from self.dealt.iterate(loader, self._class.__iter__)
+            return
         index, (target, steps) = self._passes, self._target
         # `itertools.cycle` repeats the batches of its only pass, so that pass has to be whole.
         if index == 0 and self._target != (0, 0) and is_cycled(iterator()):
@@ -158,7 +162,8 @@ class Position:
         try:
             yield from self._count(index, itertools.chain(first, batches))
         finally:
-            passes.cursor.is_delivering = False
+            if index + 1 == self._passes:
+                passes.cursor.is_delivering = False
 
     def _count(self, index: int, batches: Iterator[Any]) -> Iterator[Any]:
         self._open, self._batches = index, 0

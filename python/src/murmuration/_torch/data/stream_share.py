@@ -28,21 +28,21 @@ class StreamShare(IterableDataset[Any]):
         self.place = shard, peers
         self.passes: Passes | None = None
         """Only for a share that the loop iterates itself."""
+        self._next_pass = 0
         self._skipped = 0, 1
         # A loader's workers are new processes in each epoch, so each counts its epochs in shared memory.
         self._epochs = torch.zeros(MAX_WORKERS, dtype=torch.int64, device="cpu").share_memory_()  # type: ignore[no-untyped-call]
         self._has_skipped = torch.zeros(MAX_WORKERS, dtype=torch.bool, device="cpu").share_memory_()  # type: ignore[no-untyped-call]
 
-    @property
-    def epoch(self) -> int:
-        """The epoch of the next iteration."""
-        return int(self._epochs[0])
+    def next_pass(self) -> int:
+        """Counts a pass of the loop, which may take several iterations, and returns its epoch."""
+        self._next_pass += 1
+        return self._next_pass - 1
 
     def __iter__(self) -> Iterator[Any]:
         if self.passes is None or get_worker_info() is not None:
             return self._after_skipped()
-        passes, epoch = self.passes, self.epoch
-        self.set_epoch(epoch + 1)
+        passes, epoch = self.passes, self.next_pass()
 
         def open_share(share: int, epoch: int, first: int) -> Iterator[Any]:
             return itertools.islice(self.other(share, passes.data.shares, epoch), first, None)
@@ -50,6 +50,11 @@ class StreamShare(IterableDataset[Any]):
         return passes.iterate(epoch, open_share, lambda: self._samples(epoch))
 
     def set_epoch(self, epoch: int) -> None:
+        self._next_pass = epoch
+        self.read_epoch(epoch)
+
+    def read_epoch(self, epoch: int) -> None:
+        """Sets the epoch of the next iteration only."""
         self._epochs.fill_(epoch)
 
     def skip(self, batches: int, batch_size: int) -> None:
