@@ -203,18 +203,13 @@ export class DataAccount {
   }
 
   #lanesToPassOn(view: View): Map<number, number> {
-    const { holders, held } = view;
+    const { holders } = view;
     const set = this.#latest;
-    const spare = [...held].filter(canHandOver);
-    if (set === undefined || spare.length === 0) return new Map();
+    if (set === undefined) return new Map();
     const positions = new Map(holders.training.map((shard) => [shard, [] as LanePosition[]]));
     for (let each = 0; each < this.#init.shares * LANES_PER_SHARE; each++)
       positions.get(holders.holderOf(each))?.push(this.#positionOf(view, set, each));
-    // The lanes of other shares go first, because each share costs a shuffle.
-    const isOwn = (lane: number) => Number(shareOfLane(lane) === this.#shard.number);
-    spare.sort((a, b) => isOwn(a) - isOwn(b));
-    const receivers = this.#balance.receivers(this.#shard.number, positions, set, spare.length);
-    return new Map(receivers.map((receiver, at) => [spare[at]!, receiver]));
+    return this.#balance.handovers(this.#shard.number, positions, set);
   }
 
   #positionOf({ announced }: View, set: DataSetId, lane: number): LanePosition {

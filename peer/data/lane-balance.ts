@@ -1,5 +1,6 @@
 import type { LanePosition } from '../../protocols/status/data-ledger.ts';
-import { hindmost, itemsBefore, type ReportedSet } from './lanes.ts';
+import { canHandOver } from './lane-holders.ts';
+import { hindmost, itemsBefore, type ReportedSet, shareOfLane } from './lanes.ts';
 
 /** The positions of the lanes of each shard that trains. */
 type Positions = ReadonlyMap<number, readonly LanePosition[]>;
@@ -19,18 +20,16 @@ export class LaneBalance {
     this.#shares = shares;
   }
 
-  /** Returns a shard for each of the `spare` lanes that should go. Old news make others look slower, and so move none. */
-  receivers(own: number, positions: Positions, set: ReportedSet, spare: number): number[] {
-    if (set.size > 0) return this.#partnerAhead(own, positions, set);
-    // A receiver has to read a stream again from its start, which is worth it only if it is repeating its own items.
-    const [, epoch] = hindmost(positions.get(own)!);
-    const repeating = [...positions].flatMap(([shard, lanes]) => (passesOf(lanes, set) > epoch + 1 ? shard : []));
-    const length = Math.ceil((spare * repeating.length) / (repeating.length + 1));
-    return Array.from({ length }, (_, at) => repeating[at % repeating.length]!);
+  /** Returns the lanes that should go, each with its receiver. Old news make others look slower, and so move none. */
+  handovers(own: number, positions: Positions, set: ReportedSet): Map<number, number> {
+    if (set.size === 0) return toRepeatingPeers(own, positions, set);
+    const [lane] = spareLanes(own, positions.get(own)!);
+    const partner = lane === undefined ? null : this.#partnerAhead(own, positions, set);
+    return new Map(partner === null ? [] : [[lane!, partner]]);
   }
 
   /** The slowest peer is paired with the fastest, and so on, so that no peer gets lanes from many at once. */
-  #partnerAhead(own: number, positions: Positions, { size, itemsPerStep }: ReportedSet): number[] {
+  #partnerAhead(own: number, positions: Positions, { size, itemsPerStep }: ReportedSet): number | null {
     const meanOf = (lanes: readonly LanePosition[]) =>
       lanes.reduce((sum, each) => sum + itemsBefore(each, size / this.#shares), 0) / lanes.length;
     const ranked = [...positions].map(([shard, lanes]) => ({ shard, front: meanOf(lanes) }));
@@ -39,10 +38,32 @@ export class LaneBalance {
     const partner = ranked.at(-1 - rank)!;
     const lag = Math.max(0, partner.front - ranked[rank]!.front);
     this.#lag = Math.min(this.#lag, lag);
-    if (lag <= this.#lag + Math.max(MARGIN_STEPS * itemsPerStep, MARGIN_SHARE * partner.front)) return [];
+    if (lag <= this.#lag + Math.max(MARGIN_STEPS * itemsPerStep, MARGIN_SHARE * partner.front)) return null;
     this.#lag = lag;
-    return [partner.shard];
+    return partner.shard;
   }
+}
+
+/**
+ * A receiver has to read a stream again from its start, which is worth it only if it is repeating its own items. The
+ * giver keeps one of the lanes that are behind, or it would begin to repeat in turn.
+ */
+function toRepeatingPeers(own: number, positions: Positions, set: ReportedSet): Map<number, number> {
+  const [, epoch] = hindmost(positions.get(own)!);
+  const behind = positions.get(own)!.filter((position) => position[1] === epoch);
+  const repeating = [...positions].flatMap(([shard, lanes]) => (passesOf(lanes, set) > epoch + 1 ? shard : []));
+  const lanes = spareLanes(own, behind).slice(
+    0,
+    Math.floor((behind.length * repeating.length) / (repeating.length + 1)),
+  );
+  return new Map(lanes.map((lane, at) => [lane, repeating[at % repeating.length]!]));
+}
+
+/** The lanes of other shares go first, because each share costs a shuffle. */
+function spareLanes(own: number, positions: readonly LanePosition[]): number[] {
+  const isOwn = (lane: number) => Number(shareOfLane(lane) === own);
+  const lanes = positions.map(([lane]) => lane).filter(canHandOver);
+  return lanes.sort((a, b) => isOwn(a) - isOwn(b));
 }
 
 /** Whether a peer has just begun to repeat a stream, which slower peers should learn at once. */

@@ -70,7 +70,7 @@ for (const [name, create] of Object.entries(engines)) {
 
       const watch = engine.start('watch', '--port=0');
       await until(() => watch.stdout.includes('http'));
-      const page = `fetch('${/http[^;]+/.exec(watch.stdout)![0]}/content').then((r) => r.text()).then(console.log)`;
+      const page = `fetch('${/http\S+/.exec(watch.stdout)![0].replace('/?', '/content?')}').then((r) => r.text()).then(console.log)`;
       await until(async () => /training, 2 members/.test(await engine.evaluate(page)));
       watch.kill('SIGTERM');
 

@@ -12,6 +12,7 @@ test.each([
   ['a loop over epochs that restarts', 15],
   ['a loop with a shared total of steps and unequal speeds', 25],
   ['a loop on a stream with a slow peer and a lost one', 13],
+  ['a loop on a stream whose fast peers once passed its lanes back and forth', 5119],
 ])('%s exits with 0, and has trained on every sample once per epoch', async (_, first) => {
   const failures: Failure[] = [];
   const onFailure = (failure: Failure) => failures.push(failure);
