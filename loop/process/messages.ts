@@ -58,6 +58,7 @@ const data = z
       .max(MAX_DATA_SETS)
       .readonly(),
     busy: z.array(count).readonly(),
+    furtherSteps: count.optional(),
   })
   .optional();
 
@@ -275,6 +276,8 @@ export interface Responses {
     readonly share: DataShare;
     /** See `LoopStart`. */
     readonly earlierSteps: number;
+    /** The part of `step` that was spent on the shares of other peers. See `DataLedger`. */
+    readonly furtherSteps: number;
     readonly hasNewConstants: boolean;
     /** Where the client keeps its part of a checkpoint. It restores that only if the peer has restored its own. */
     readonly state: { readonly folder: string; readonly isRestored: boolean } | null;

@@ -230,6 +230,7 @@ export class Session {
       share,
       step,
       earlierSteps,
+      furtherSteps: sidecar.data.furtherSteps,
       addresses: addresses(),
       hasNewConstants,
       state,

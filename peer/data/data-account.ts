@@ -30,6 +30,8 @@ const NEGLIGIBLE_SHARE = 0.01;
 export interface DataAccountInit {
   /** The number of planned peers. */
   readonly shares: number;
+  /** What one step adds to a peer's sample count. */
+  readonly batchSize: number;
   /** An untrusted peer may speak only for its own share. */
   readonly isTrusted: boolean;
 }
@@ -50,6 +52,8 @@ export interface DataAccountComponents {
 
 /** Keeps account of the data that all peers have, and deals its lanes to this peer's client. See README.md. */
 export class DataAccount {
+  /** See `DataLedger`. */
+  furtherSteps = 0;
   readonly #members: Members;
   readonly #shard: OwnShard;
   readonly #announce: () => void;
@@ -92,6 +96,7 @@ export class DataAccount {
     });
     return {
       shares: this.#init.shares,
+      furtherSteps: this.furtherSteps,
       handovers: first([...this.#handovers.values()].filter(([lane]) => isOwn(lane) || this.#given.has(lane))),
       sets: sets.map((set) => ({ ...set, lanes: first(set.lanes) })),
     };
@@ -113,7 +118,8 @@ export class DataAccount {
     return { shares: this.#init.shares, lanes, sets: this.#own.select(([lane]) => held.has(lane)) };
   }
 
-  record({ sets, busy }: DataReport): void {
+  record({ sets, busy, furtherSteps = this.furtherSteps }: DataReport): void {
+    this.furtherSteps = furtherSteps;
     this.#own.merge(sets);
     const [before, latest] = [this.#latest, sets.at(-1) ?? this.#latest];
     this.#latest = latest;
@@ -154,10 +160,11 @@ export class DataAccount {
     const all = new LaneTable(shares);
     for (const table of [this.#own, this.#currentView().announced]) all.merge(table.select());
     const sets = all.select();
-    return sets.length === 0 ? undefined : { shares, handovers: [], sets };
+    return sets.length === 0 ? undefined : { shares, furtherSteps: this.furtherSteps, handovers: [], sets };
   }
 
   restore(saved: DataLedger): void {
+    this.furtherSteps = saved.furtherSteps;
     if (saved.shares === this.#init.shares) this.#own.merge(saved.sets);
     else this.#own.convert(saved);
   }
@@ -209,7 +216,13 @@ export class DataAccount {
     const positions = new Map(holders.training.map((shard) => [shard, [] as LanePosition[]]));
     for (let each = 0; each < this.#init.shares * LANES_PER_SHARE; each++)
       positions.get(holders.holderOf(each))?.push(this.#positionOf(view, set, each));
-    return this.#balance.handovers(this.#shard.number, positions, set);
+    // On a slow link, updates arrive far more often than status messages.
+    const laterSteps = new Map(
+      this.#members.live().flatMap(({ status, samples }) => {
+        return status === null ? [] : [[status.shard, (samples - status.samples) / this.#init.batchSize] as const];
+      }),
+    );
+    return this.#balance.handovers(this.#shard.number, positions, set, (shard) => laterSteps.get(shard) ?? 0);
   }
 
   #positionOf({ announced }: View, set: DataSetId, lane: number): LanePosition {

@@ -1,10 +1,13 @@
-import type { LanePosition } from '../../protocols/status/data-ledger.ts';
+import { LANES_PER_SHARE, type LanePosition } from '../../protocols/status/data-ledger.ts';
 import { canHandOver } from './lane-holders.ts';
 import { hindmost, itemsBefore, type ReportedSet, shareOfLane } from './lanes.ts';
 
 /** The positions of the lanes of each shard that trains. */
 type Positions = ReadonlyMap<number, readonly LanePosition[]>;
+type LaterSteps = (shard: number) => number;
 
+/** Peers of equal speed can be a round apart, which has up to this many steps. */
+const ROUND_STEPS = 64;
 /** A peer passes a lane on each time that its lag grows by this many steps, */
 const MARGIN_STEPS = 8;
 /** or by this fraction of the run so far. A handover may cost the receiver a shuffle of the data. */
@@ -20,19 +23,30 @@ export class LaneBalance {
     this.#shares = shares;
   }
 
-  /** Returns the lanes that should go, each with its receiver. Old news make others look slower, and so move none. */
-  handovers(own: number, positions: Positions, set: ReportedSet): Map<number, number> {
+  /**
+   * Returns the lanes that should go, each with its receiver. Old news make others look slower, and so move none.
+   *
+   * @param laterSteps Returns the steps that a shard has taken since it announced its positions.
+   */
+  handovers(own: number, positions: Positions, set: ReportedSet, laterSteps: LaterSteps): Map<number, number> {
     if (set.size === 0) return toRepeatingPeers(own, positions, set);
     const [lane] = spareLanes(own, positions.get(own)!);
-    const partner = lane === undefined ? null : this.#partnerAhead(own, positions, set);
+    const partner = lane === undefined ? null : this.#partnerAhead(own, positions, set, laterSteps);
     return new Map(partner === null ? [] : [[lane!, partner]]);
   }
 
   /** The slowest peer is paired with the fastest, and so on, so that no peer gets lanes from many at once. */
-  #partnerAhead(own: number, positions: Positions, { size, itemsPerStep }: ReportedSet): number | null {
-    const meanOf = (lanes: readonly LanePosition[]) =>
-      lanes.reduce((sum, each) => sum + itemsBefore(each, size / this.#shares), 0) / lanes.length;
-    const ranked = [...positions].map(([shard, lanes]) => ({ shard, front: meanOf(lanes) }));
+  #partnerAhead(
+    own: number,
+    positions: Positions,
+    { size, itemsPerStep }: ReportedSet,
+    laterSteps: LaterSteps,
+  ): number | null {
+    const ranked = [...positions].map(([shard, lanes]) => {
+      const announced = lanes.reduce((sum, each) => sum + itemsBefore(each, size / this.#shares), 0);
+      const later = Math.max(0, laterSteps(shard) - ROUND_STEPS) * itemsPerStep * LANES_PER_SHARE;
+      return { shard, front: (announced + later) / lanes.length };
+    });
     ranked.sort((a, b) => a.front - b.front || a.shard - b.shard);
     const rank = ranked.findIndex(({ shard }) => shard === own);
     const partner = ranked.at(-1 - rank)!;

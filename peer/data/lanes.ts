@@ -22,6 +22,8 @@ export interface DataReport {
   readonly sets: readonly ReportedSet[];
   /** The lanes from which it still draws, or has drawn items that await their step. */
   readonly busy: readonly number[];
+  /** See `DataLedger`. A client omits them if its epochs and schedules do not depend on them. */
+  readonly furtherSteps?: number | undefined;
 }
 
 export function shareOfLane(lane: number): number {

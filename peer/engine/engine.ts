@@ -99,7 +99,11 @@ export class Engine {
       { ...planning, parameters, batchSize: config.batchSize, logBytes, isGossip: exchange.fingerTable !== null },
     );
     const absences = new SiteAbsences({ members: node.members, shard, steps: () => this.steps }, config);
-    const data = new DataAccount(node, { shares: config.peers, isTrusted: config.maxUpdateNorm === null });
+    const data = new DataAccount(node, {
+      shares: config.peers,
+      batchSize: config.batchSize,
+      isTrusted: config.maxUpdateNorm === null,
+    });
     const checkpoints = new Checkpointer(
       { ...metrics, clock, accumulator, store, reporter, pause, absences, data },
       { run, peer: identity.peer, shard, parameters, everyMs: 1000 * checkpointSeconds },

@@ -31,13 +31,18 @@ export interface DataPositions extends DataSetId {
 export interface DataLedger {
   /** The number of shares, which is the number of planned peers. */
   readonly shares: number;
+  /** The steps of the peer's loop on the shares of others, by which its epochs have grown. */
+  readonly furtherSteps: number;
   readonly handovers: readonly Handover[];
   readonly sets: readonly DataPositions[];
 }
 
-/** Returns lists of numbers: the shares with the handovers, and then one per data set. */
-export function encodeLedger({ shares, handovers, sets }: DataLedger): number[][] {
-  return [[shares, ...handovers.flat()], ...sets.map(({ size, ordinal, lanes }) => [size, ordinal, ...lanes.flat()])];
+/** Returns lists of numbers: the shares and the further steps with the handovers, and then one per data set. */
+export function encodeLedger({ shares, furtherSteps, handovers, sets }: DataLedger): number[][] {
+  return [
+    [shares, furtherSteps, ...handovers.flat()],
+    ...sets.map(({ size, ordinal, lanes }) => [size, ordinal, ...lanes.flat()]),
+  ];
 }
 
 /** Decodes the result of `encodeLedger`. */
@@ -49,9 +54,10 @@ export function ledgerField(maxLanes: number): z.ZodType<DataLedger> {
       .max(head + 3 * maxLanes)
       .refine(({ length }) => (length - head) % 3 === 0, 'has an incomplete entry');
   return z
-    .tuple([listAfter(1)], listAfter(2))
-    .transform(([[shares, ...handovers], ...sets]) => ({
+    .tuple([listAfter(2)], listAfter(2))
+    .transform(([[shares, furtherSteps, ...handovers], ...sets]) => ({
       shares: shares!,
+      furtherSteps: furtherSteps!,
       handovers: triplesOf(handovers),
       sets: sets.map(([size, ordinal, ...lanes]) => ({ size: size!, ordinal: ordinal!, lanes: triplesOf(lanes) })),
     }))

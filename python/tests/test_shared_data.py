@@ -19,7 +19,7 @@ from murmuration._core.share import Splitter
 from murmuration._core.split_data import SplitData
 from murmuration._torch.data.loaders import Loaders
 from murmuration._torch.data.split import split
-from support import FORK, in_process, in_threads, mlp, outcome_of, places, sgd, train
+from support import FORK, finish_all, in_process, in_threads, mlp, outcome_of, places, sgd, train
 from test_split import DATA, SIZE, Stream, samples_of
 
 KINDS = [kind for kind in DATA if kind != "one iterator"]
@@ -225,3 +225,57 @@ def test_an_iterator_that_the_loop_has_kept_after_a_look_does_not_stop_the_accou
     next(kept)
     loop.account.deal = deal_of([0, 1, 2])
     assert sorted(loop.train()) == list(range(SIZE))
+
+
+def test_the_rest_of_a_lost_share_does_not_include_the_passes_of_evaluations():
+    lost, survivor = Loop("shuffled loader", 2), Loop("shuffled loader", 0)
+    seen = lost.train(2) + survivor.train()
+    survivor.account.deal = deal_of([0, 2], lost.account.report()["sets"])
+    samples_of(survivor.share)
+    assert len(seen + survivor.train()) == 2 * (17 + 16)
+
+
+def test_a_loop_that_breaks_at_the_length_of_its_loader_still_reaches_a_lost_share():
+    whole, survivor = Loop("list", 0), Loop("list", 0)
+    whole.account.deal = survivor.account.deal = deal_of([0, 2])
+    assert survivor.train(17) + survivor.train(16) == whole.train()
+
+
+def test_a_peer_that_returns_has_the_learning_rate_of_the_others(tmp_path):
+    first, second = places(2)
+    has_left, has_returned = threading.Event(), threading.Event()
+
+    def stay():
+        def on_step(swarm, _):
+            if swarm.steps == 20:
+                has_left.wait()
+            if swarm.steps == 200:
+                swarm._flush()
+                may_return.set()
+                has_returned.wait()
+                progress.append(swarm.progress)
+            if swarm.steps < 200:
+                await_deal(swarm, _)
+
+        return one_epoch(first, on_step)
+
+    def leave_and_return():
+        def leave(swarm, seen):
+            if swarm.steps == 20:
+                before.extend(seen)
+                swarm.leave()
+                has_left.set()
+                raise InterruptedError
+
+        with pytest.raises(InterruptedError):
+            one_epoch({**second, "state": tmp_path}, leave)
+        may_return.wait()
+        return one_epoch({**second, "state": tmp_path}, lambda *_: has_returned.set())
+
+    may_return, before, progress = threading.Event(), [], []
+    (stayed, seen, rates), (returned, later, later_rates) = in_threads(lambda run: run(), [stay, leave_and_return])
+    assert all(each["complete"] for each in finish_all([stayed, returned]))
+    assert {*seen, *before, *later} == set(range(3200))
+    assert 100 < progress[0] < 130
+    assert later_rates[1] == pytest.approx(rates[200], rel=0.1)
+    assert max(rates[-1], later_rates[-1]) < 1e-4

@@ -138,7 +138,7 @@ test('a stored checkpoint with the state of methods resumes on its own data, and
 test('a stored checkpoint with an account of shared data resumes', async () => {
   const { data } = openCheckpoint(await readFile(released('checkpoint-6/state/checkpoint')), 0).head;
   const lanes = [14, 14, 13, 13, 13, 13].map((taken, lane) => [lane, 7, taken]);
-  expect(data).toEqual({ shares: 1, handovers: [], sets: [{ size: 80, ordinal: 0, lanes }] });
+  expect(data).toEqual({ shares: 1, furtherSteps: 0, handovers: [], sets: [{ size: 80, ordinal: 0, lanes }] });
   await cp(released('checkpoint-6'), workplace.path('six'), { recursive: true });
   await cp(released('checkpoint-5/table.csv'), workplace.path('table.csv'));
   const { peer } = await train('six/state', released('checkpoint-5/manifest.json'));

@@ -57,7 +57,9 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
     } else if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
       // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
       const others = members.live().length > 0 || isRestoring ? members.live() : [...members.all()];
-      metrics.swarm.recordOwn(Math.max(0, ...others.map(({ samples }) => samples)));
+      // The steps that the others have taken on this peer's share have not moved their schedules.
+      const progress = others.map(({ samples, status }) => samples - (status?.data?.furtherSteps ?? 0));
+      metrics.swarm.recordOwn(Math.max(0, ...progress) + engine.data.furtherSteps);
     }
   };
   await engine.join(

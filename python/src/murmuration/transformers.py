@@ -16,7 +16,7 @@ from ._torch.trainers import trainer_best_model as best_model
 from ._torch.trainers import trainer_hooks as hooks
 from ._torch.trainers.callback import JoiningCallback
 from ._torch.trainers.output_folder import OutputFolder
-from ._torch.trainers.trainer_data import Place
+from ._torch.trainers.trainer_data import Place, TrainerSteps
 
 __all__ = ["SwarmCallback"]
 
@@ -121,7 +121,7 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         self._folder = OutputFolder(args.output_dir, swarm)
         args.output_dir = self._folder.path
         self._was_stopping = False
-        missed_steps = max(0, swarm.steps - state.global_step)
+        missed_steps = max(0, swarm.steps - state.global_step) - swarm._syncs.data.further_steps
         follow(swarm._schedule, scheduler)
         if self._max_steps is None:
             # Raising `global_step` instead would make the Trainer average its first loss over steps that it never took.
@@ -135,12 +135,8 @@ class SwarmCallback(JoiningCallback, TrainerCallback):  # type: ignore[misc]
         # The Trainer ends an epoch of a stream after its `max_steps`.
         swarm._syncs.data.continues_passes = True
         cursor = self._split_loader(loader, swarm, seed, place, _repeated_samples(args))
-        if cursor is None or swarm.peers == 1 or (per_step := cursor.items_per_step) is None:
-            return
-        # The step count of a peer that returns includes such steps of the others.
-        epoch, index = cursor.own_position()
-        earlier = max(0, swarm.steps - math.ceil(index / per_step)) if epoch == 0 else 0
-        swarm._hold_schedulers(lambda: earlier + cursor.other_items / per_step, lambda _: True)
+        if cursor is not None and swarm.peers > 1:
+            swarm._hold_schedulers(TrainerSteps(cursor, swarm.progress))
 
     def _extend(self, trainer: Any, swarm: Swarm, variables: dict[str, Any]) -> None:
         # This callback has to see the decisions of all others, such as early stopping, before the Trainer saves.

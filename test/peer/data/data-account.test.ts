@@ -14,13 +14,17 @@ const at = (lanes: readonly number[], index: number) => ({
 });
 const ledger = (shard: number, index: number): DataLedger => ({
   shares: 3,
+  furtherSteps: 0,
   handovers: [],
   sets: [at(lanesOfShare(shard), index)],
 });
 
 function accountOf({ shares = 3, isTrusted = true } = {}) {
   const members = new Members(new VirtualClock(0), () => {});
-  const account = new DataAccount({ members, shard: new OwnShard(0), announce() {} }, { shares, isTrusted });
+  const account = new DataAccount(
+    { members, shard: new OwnShard(0), announce() {} },
+    { shares, isTrusted, batchSize: 1 },
+  );
   /** Delivers a status message of another shard through the wire format. */
   const hear = (shard: number, data: DataLedger, state: Status['state'] = 'training') => {
     const name = `peer-${shard}`;
@@ -58,7 +62,12 @@ test('a slow peer hands a lane over only once its client has stopped drawing fro
   train(lanesOfShare(0), 36);
   expect(account.status!.handovers).toEqual([]);
   train(lanesOfShare(0), 42, lanes);
-  expect(account.status).toEqual({ shares: 3, handovers: [[1, 1, 2]], sets: [at(lanesOfShare(0), 42)] });
+  expect(account.status).toEqual({
+    shares: 3,
+    furtherSteps: 0,
+    handovers: [[1, 1, 2]],
+    sets: [at(lanesOfShare(0), 42)],
+  });
 });
 
 test('an untrusted peer can neither move nor take the lanes of another', () => {

@@ -37,6 +37,8 @@ class Cursor:
         self.own_items = self.other_items = self.steps = 0
         """What this process has trained on, from its own share and from the others."""
         self.pass_steps = 0
+        self.ends_passes_early = False
+        """Whether the loop has broken off a pass that had grown by the shares of others."""
         self.is_delivering = False
         """Whether a loader is in a pass, although it may have drawn all of its items."""
         self._deal, self._shard = deal, shard
@@ -46,7 +48,9 @@ class Cursor:
         self._queue: list[tuple[int, int, int, int]] = []
         # Each drawn item, or end of an epoch, as its lane, the position after it, and its number of items.
         self._pending: collections.deque[tuple[int, Position, int]] = collections.deque()
-        self._pass_items = 0
+        self._pass_items = self._earlier_other_items = self._last_epoch = 0
+        # The epochs that the loop has passed over without a step, as for an evaluation.
+        self._idle: set[int] = set()
         # The readers of the latest pass, until it ends.
         self._open: _Readers | None = None
         self._is_exhausted = False
@@ -79,6 +83,7 @@ class Cursor:
     def draw(self, last_epoch: int, open_share: Open) -> Iterator[Any]:
         """Yields the items up to the end of an epoch. Call `end_pass` before the next call."""
         readers = self._open = _Readers(open_share)
+        self._last_epoch = last_epoch
         try:
             while True:
                 with self._lock:
@@ -88,7 +93,7 @@ class Cursor:
                         self._is_exhausted = True
                         self._use(self._pass_items)
                         return
-                item = readers.read(lane // LANES, epoch, index)
+                item = _END if epoch in self._idle else readers.read(lane // LANES, epoch, index)
                 is_item = item is not _END and item is not GONE
                 with self._lock:
                     after = (epoch + 1, lane % LANES) if item is _END else (epoch, index + LANES)
@@ -105,7 +110,13 @@ class Cursor:
         with self._lock:
             if self._is_exhausted and self.pass_steps > 0:
                 self._use(None)
-            if next_epoch is not None:
+            is_longer = self.other_items > self._earlier_other_items
+            self.ends_passes_early |= is_longer and not self._is_exhausted
+            self._earlier_other_items = self.other_items
+            if self.pass_steps == 0 and next_epoch == self._last_epoch + 1:
+                self._idle.update([self._last_epoch] if any(count for *_, count in self._pending) else [])
+            # A loop that takes a fixed number of batches per epoch would never reach the end of a longer one.
+            elif next_epoch is not None and not is_longer:
                 for *_, lane in self._queue:
                     self._trained[lane] = max(self._trained[lane], (next_epoch, lane % LANES))
             self._pending.clear()

@@ -108,7 +108,10 @@ class Membership:
 
     @property
     def progress(self) -> int:
-        """With `max_steps`, the steps per peer that the swarm has taken, which schedules follow. Otherwise `steps`."""
+        """With `max_steps`, the steps per peer that the swarm has taken, which schedules follow.
+
+        Otherwise `steps`, without those that a loader has added for the share of a lost peer.
+        """
         return self._schedule.progress
 
     def log(self, /, **values: SupportsFloat) -> None:
@@ -298,7 +301,7 @@ class Membership:
         self.addresses, self.done = joined["addresses"], joined["done"]
         self.is_main = self.shard == 0 and self._site.is_leader
         self._schedule.synced(joined["progress"])
-        self._schedule.advance(self.steps, 0)
+        self._schedule.advance(self.steps - self._syncs.data.further_steps, 0)
 
     def _deal_data(self) -> tuple[int, int]:
         """Records that all peers have the data. Returns this peer's index among those present, and their number."""
@@ -317,7 +320,8 @@ class Membership:
             for _ in range(steps):
                 self._syncs.data.after_step()
             self._syncs.advance(steps)
-        self._schedule.advance(self.steps, self._syncs.unsynced_steps + self._syncs.streaming_steps)
+        own_steps = self.steps - self._syncs.data.further_steps
+        self._schedule.advance(own_steps, self._syncs.unsynced_steps + self._syncs.streaming_steps)
         self.done = self.done or self._schedule.is_complete
         self._save_state([each for each in self._state_files if each.count(steps)])
         self._steps_after_done += self.done

@@ -25,6 +25,8 @@ class SplitData:
         self.continues_passes = False
         """Whether a pass that the loop breaks off goes on in its next one, instead of being given up."""
         self.steps = 0
+        self.further_steps = 0
+        """The steps on the shares of other peers, by which the epochs have grown. Earlier processes count too."""
         self.fixed_shares: set[tuple[int, int]] = set()
         """The lengths and seeds of the shares that can be indexed, and have never been drawn anew."""
         self.loaders: weakref.WeakSet[Passes] = weakref.WeakSet()
@@ -63,7 +65,7 @@ class SplitData:
             cursor.before_finish()
         reports = [each.report() for each in self._trained]
         busy = {*self.deal["lanes"]}.union(*(lanes for _, lanes in reports))
-        return {"sets": [entry for entry, _ in reports], "busy": sorted(busy)}
+        return {"sets": [entry for entry, _ in reports], "busy": sorted(busy), "furtherSteps": self.further_steps}
 
 
 class Passes:

@@ -44,6 +44,7 @@ class Syncs:
         self.plan, self._is_simulated = joined["next"], joined["isSimulated"]
         ends_by_steps, has_own_checkpoint = joined["progress"] is not None, options.get("step", 0) > 0
         self.data = SplitData(joined["shard"], joined["deal"], ends_by_steps, has_own_checkpoint)
+        self.data.further_steps = joined["furtherSteps"]
         return joined
 
     def advance(self, steps: int) -> None:

@@ -238,7 +238,7 @@ def _split_with_schedule(
     if not 0 < length_of(loader) < batches or swarm._schedule.max_steps is not None:
         return None
     found = schedulers_of(optimizers) if schedulers == [None] else schedulers
-    return ScheduleCheck(found, batches, length_of(loader), swarm.steps, swarm._warn)
+    return ScheduleCheck(found, batches, length_of(loader), swarm.progress, swarm._warn)
 
 
 def _reseed(seed: int) -> None:

@@ -56,6 +56,11 @@ class ScheduleCheck:
             if pace.scheduler.optimizer.param_groups is optimizer.param_groups:
                 pace.after_step()
 
+    def allow_overrun(self) -> None:
+        """A few steps beyond the last epoch then do not show that the loop has more epochs."""
+        for pace in self._paces:
+            pace.may_overrun = True
+
     def _inspect(self) -> None:
         if self._scheduled_steps == 1 and not all(each.has_length for each in self._paces):
             self._drawn = [(each, each._num_yielded) for each in loader_iterators() if _has_length(each, self._own)]

@@ -27,7 +27,7 @@ class SchedulePace:
     def __init__(self, scheduler: Any, whole: int, own: int, steps: int) -> None:
         """`whole` and `own` are the batches of an epoch before and after the split. The loop begins at `steps`."""
         self.scheduler = scheduler
-        self.is_active = False
+        self.is_active = self.may_overrun = False
         self._whole, self._own = whole, own
         self._length = planned_length(scheduler, whole)
         self._optimizer_steps = 0
@@ -57,8 +57,8 @@ class SchedulePace:
             info(f"the scheduler plans {self._length} steps, but {epochs}, so it is advanced faster")
         self._position += count - self._count
         target = self._position * self._whole // self._own
-        if target < self._length:
-            advance_to(self.scheduler, target)
+        if target < self._length or self.may_overrun:
+            advance_to(self.scheduler, min(target, self._length - 1))
             self._count = count_of(self.scheduler)
         else:
             self._rewind()

@@ -1,7 +1,7 @@
 """The handle that `join` returns."""
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, overload
 
 from torch import nn
@@ -29,7 +29,7 @@ from .privacy import Privacy, shared_noise_error, shared_records_error
 from .pruned_weights import keeping_zeros, watch_masks
 from .replicas import require_replicas
 from .schedule_check import ScheduleCheck
-from .schedule_hold import FurtherSteps, ScheduleHold
+from .schedule_hold import FurtherSteps, LoaderSteps, ScheduleHold
 from .schedulers import schedulers_of
 from .step_counter import StepCounter
 from .tracked_model import TrackedModel
@@ -181,14 +181,19 @@ class Swarm(Membership):
         if position is not None and state is not None:
             state.track(position)
         if position is not None and position.dealt is not None:
-            further = FurtherSteps(position, position.dealt.passes.cursor, length_of(loader), self._share[1])
-            self._hold_schedulers(further.count, further.ends_with_epoch)
+            self._hold_schedulers(
+                LoaderSteps(position, position.dealt.passes.cursor, length_of(loader), self._share[1])
+            )
 
-    def _hold_schedulers(self, further_steps: Callable[[], float], is_held: Callable[[Any], bool]) -> None:
+    def _hold_schedulers(self, further: FurtherSteps) -> None:
         """See `ScheduleHold`. With `max_steps`, the schedulers follow the swarm instead."""
         if self._schedule_hold is None and self._schedule.max_steps is None:
-            optimizers = self._weights.copies.optimizers
-            self._schedule_hold = ScheduleHold(further_steps, lambda: schedulers_of(list(optimizers)), is_held)
+            optimizers, data = self._weights.copies.optimizers, self._syncs.data
+            is_restored = data.has_own_checkpoint or bool(self._state and self._state["isRestored"])
+            late_progress = self.progress if data.steps == 0 else 0
+            self._schedule_hold = ScheduleHold(
+                further, data, lambda: schedulers_of(list(optimizers)), late_progress, is_restored
+            )
             self._cleanup.callback(self._schedule_hold.release)
 
     def _watch_draws(self) -> None:
@@ -209,7 +214,9 @@ class Swarm(Membership):
         self._loaders.after_step()
         super()._count(steps)
         if self._schedule_hold is not None:
-            self._schedule_hold.after_step(self.steps)
+            self._schedule_hold.after_step(self.progress)
+            if self._schedule_hold.is_active and self._schedule_check is not None:
+                self._schedule_check.allow_overrun()
         if self._loop_state is not None:
             with deferred_interrupt(), self._requesting():
                 problem = self._loop_state.spread.after_step()

@@ -1,5 +1,6 @@
 """Deals the data of a trainer, which has planned its epochs before it knows of other peers."""
 
+import math
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,6 +17,22 @@ class Place:
     batches_per_step: int
     skipped_batches: int
     """The batches that the trainer skips by itself, after it has loaded a checkpoint."""
+
+
+class TrainerSteps:
+    """Implements `FurtherSteps` for a trainer, whose schedule always ends with its last step."""
+
+    def __init__(self, cursor: Cursor, progress: int) -> None:
+        self._cursor, self._items_per_step = cursor, cursor.items_per_step or 1
+        # The share of a peer that returns may be a little behind the swarm.
+        epoch, index = cursor.own_position()
+        self._behind = max(0, progress - math.ceil(index / self._items_per_step)) if epoch == 0 else 0
+
+    def count(self) -> float:
+        return self._behind + math.ceil(self._cursor.other_items / self._items_per_step)
+
+    def ends_with_epoch(self, scheduler: Any) -> bool:
+        return True
 
 
 def cycle(loader: Any, swarm: Swarm, seed: int, place: Place) -> Cursor | None:
