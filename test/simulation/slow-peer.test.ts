@@ -14,6 +14,8 @@ const samples = evaluationSamples(dataset, 100, seededRandom(5));
 
 test('a slow peer whose amplified updates are rejected trains to the end', async () => {
   const manifest = testManifest({
+    // Shards of given sizes stay with their peers, however slow those are.
+    data: { sizes: [1, 1] },
     target: { value: 1 },
     evaluation: { everySamples: 20_000 },
     limits: { samples: 50_000, seconds: 1000 },

@@ -109,7 +109,7 @@ const CHANGES: Record<string, readonly string[]> = {
   'limits.samples': ['1500'],
   'limits.epochs': ['5'],
   'limits.per': ['peer'],
-  'limits.seconds': ['0.2'],
+  'limits.seconds': ['0.1'],
   'simulation.links.uplinkMbits': ['0.1'],
   'simulation.links.downlinkMbits': ['0.1'],
   'simulation.links.latencyMs': ['20'],
