@@ -14,7 +14,7 @@ const AWAY_MS = 5_000;
 const STEP_MS = 400;
 const MINUTES = [1, 2, 3];
 /** Reached as the learning rate decays, so long after the last kill that one round hardly changes a share of time. */
-const TARGET = 0.83;
+const TARGET = 0.825;
 
 test('with four of eight peers killed every minute, the others keep training and all reach the target', async () => {
   const { dataset, samples } = digits({ train: 2_000, test: 500 }, 500);

@@ -57,9 +57,7 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
     } else if (isLate || (ownStep === 0 && status.hasMetResumingPeer)) {
       // Peers that resume together each go on from their own checkpoint, so that a slow one skips none of its steps.
       const others = members.live().length > 0 || isRestoring ? members.live() : [...members.all()];
-      // The steps that the others have taken on this peer's share have not moved their schedules.
-      const progress = others.map(({ samples, status }) => samples - (status?.data?.furtherSteps ?? 0));
-      metrics.swarm.recordOwn(Math.max(0, ...progress) + engine.data.furtherSteps);
+      metrics.swarm.recordOwn(Math.max(0, ...others.map(progressOf)) + engine.data.furtherSteps);
     }
   };
   await engine.join(
@@ -94,6 +92,11 @@ export async function startLoop(components: LoopStartupComponents, init: LoopSta
   return { source, earlierSteps: ownStep - loadedSteps + stepsOfPredecessors(node) };
 }
 
+/** The steps that a loop has taken on the shares of others have not moved its schedule. */
+function progressOf({ samples, status }: Member): number {
+  return samples - (status?.data?.furtherSteps ?? 0);
+}
+
 /** A peer that restarts without its state folder has a new name, and the shard of its old one may be unknown. */
 function stepsOfPredecessors({ members, metrics, shard }: SwarmNode): number {
   let steps = 0;
@@ -122,7 +125,7 @@ function checkReplacedWeights(components: LoopStartupComponents, init: LoopStart
   const { node, status } = components;
   const { launch, state } = init;
   if (launch.step === 0 || source.kind === 'own') return;
-  const others = source.kind === 'checkpoint' ? [] : node.members.live().map(({ samples }) => samples);
+  const others = source.kind === 'checkpoint' ? [] : node.members.live().map(progressOf);
   const step = status.schedule?.progress.steps ?? Math.max(node.metrics.swarm.own, ...others);
   // The latest of a loop's periodic checkpoints has over half of the run's steps, so this is an ordinary resume.
   if (launch.step > step / 2 && step > launch.step / 2) return;
