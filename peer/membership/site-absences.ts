@@ -41,6 +41,8 @@ export class SiteAbsences {
   #absent = new Set<number>();
   /** The shards that have left before the skew could show, and have not returned. */
   #leftEarly = new Set<number>();
+  /** The shards of `markAbsent`. Any other loop that finishes makes up for an absence while it waits. */
+  readonly #outlasted = new Set<number>();
   #jointSteps = 0;
 
   constructor(components: SiteAbsencesComponents, config: Pick<SwarmConfig, 'peers' | 'batchSize'>) {
@@ -84,7 +86,9 @@ export class SiteAbsences {
   markAbsent(members: readonly Member[]): void {
     for (const { status, samples } of members) {
       const shard = status?.shard ?? null;
-      if (shard === null || shard >= this.#config.peers || this.#absent.has(shard)) continue;
+      if (shard === null || shard >= this.#config.peers) continue;
+      this.#outlasted.add(shard);
+      if (this.#absent.has(shard)) continue;
       this.#absent.add(shard);
       this.#missedSteps.set(shard, GRACE_STEPS);
       if (samples < MEASURING_STEPS * this.#config.batchSize) this.#leftEarly.add(shard);
@@ -135,7 +139,7 @@ export class SiteAbsences {
 
   /** A site that returns makes up for its absence only from its first step on. */
   #isPresent({ live, status }: Member): boolean {
-    if (status?.loop?.final) return !this.#absent.has(status.shard!);
+    if (status?.loop?.final) return !this.#outlasted.has(status.shard!);
     return live && contributes(status) && !(status!.state === 'ready' && this.#absent.has(status!.shard!));
   }
 }
