@@ -24,7 +24,7 @@ export class LaneBalance {
   }
 
   /**
-   * Returns the lanes that should go, each with its receiver. Old news make others look slower, and so move none.
+   * Returns the lanes that should go, each with its receiver. A stale status makes a peer look slower, so it moves none.
    *
    * @param laterSteps Returns the steps that a shard has taken since it announced its positions.
    */

@@ -37,7 +37,7 @@ const PROGRESS_MS = 500;
 export interface ClosingLimit {
   /** The time on the link that the user's timeout leaves for the passes. Infinite if there is none. */
   readonly hardMs: number;
-  /** Tells the user how to raise it. */
+  /** The advice in the warning if that time runs out. */
   readonly hint: string;
 }
 

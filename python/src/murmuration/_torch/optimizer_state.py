@@ -71,7 +71,7 @@ def unsaved_error(path: Path, optimizer: Optimizer) -> MurmurationError:
 
 
 def layout_of(optimizer: Optimizer) -> list[Any]:
-    """Tells the optimizers of a script apart."""
+    """Distinguishes the optimizers of a script."""
     shapes = [[list(each.shape) for each in group["params"]] for group in optimizer.param_groups]
     return [type(optimizer).__name__, shapes]
 
@@ -81,7 +81,7 @@ def _inner_optimizers(optimizer: Optimizer) -> Iterator[tuple[str, Optimizer]]:
 
 
 def _is_running(name: str, value: object) -> bool:
-    """Returns whether an attribute may be a running value. A flag usually tells what this process has set up."""
+    """Returns whether an attribute may be a running value. A flag usually records what this process has set up."""
     is_own = name not in _FOREIGN_ATTRIBUTES and name not in _SET_BY_SCRIPT
     return name == "train_mode" or (is_own and type(value) in (int, float, Tensor))
 
