@@ -131,7 +131,8 @@ export class LoopFairness {
     this.#windowEnd = swarm.samples() + this.#windowSteps * this.#init.config.batchSize * members.contributing();
     this.#windowSteps = Math.min(WINDOW_STEPS, this.#windowSteps + 1);
     this.#work.endWindow();
-    this.detector.endWindow(isCommon, members.contributing() > LINEAR_PEERS);
+    const isCorrected = (this.#variates?.coverage ?? 0) > 0;
+    this.detector.endWindow(isCommon, members.contributing() > LINEAR_PEERS, isCorrected);
     if (!areDistinct) this.#conflicts.announce(this.detector.level);
   }
 

@@ -126,6 +126,10 @@ export const PEER_WARNINGS = {
     meaning:
       "The sites' data differs, but this peer has no [control variates](../guides/private-data.md#sites-in-your-own-loop). The message says why. In your own loop, this warning appears in the log and in the result of `finish`, but not in the events.",
   },
+  ENDS_DIFFER: {
+    meaning:
+      'Your loop [goes on after that of another peer has ended](../guides/private-data.md#missing-and-unequal-sites), and each peer pulls the model toward its own data. Either the sites differ weakly, or the model overfits.',
+  },
   SCORES_LEFT_OUT: {
     meaning:
       "The pooled scores of an [evaluation](../guides/private-data.md#sites-in-your-own-loop) do not include this peer's scores, because this peer was too slow.",

@@ -10,7 +10,8 @@ export interface SiteConditions {
 
 /**
  * A model forgets a site with other data if the rest train on after it has finished. That site then counts as missing. Only
- * steps after the end of the run, which nobody has asked for, are ignored instead.
+ * steps after the end of the run, which nobody has asked for, are ignored instead. Sites that agreed at first cannot be told from
+ * random shards that the model overfits, so they only get a warning.
  */
 export class FinishedSite {
   /** Whether the loop's further steps are ignored. */
@@ -18,6 +19,7 @@ export class FinishedSite {
   readonly #node: SwarmNode;
   /** The steps since a site was first seen to have finished. */
   #laterSteps: number | null = null;
+  #hasWarned = false;
 
   constructor(node: SwarmNode) {
     this.#node = node;
@@ -31,8 +33,15 @@ export class FinishedSite {
       return;
     }
     this.#laterSteps += steps;
-    if (!absences.doSitesDiffer || this.#laterSteps < Math.max(GRACE_STEPS, passSteps)) return;
-    if (isRunOver) this.isOver = true;
-    else absences.markAbsent(finished);
+    if (!absences.isSkewed || this.#laterSteps < Math.max(GRACE_STEPS, passSteps)) return;
+    if (absences.doSitesDiffer && isRunOver) this.isOver = true;
+    else if (absences.doSitesDiffer) absences.markAbsent(finished);
+    else if (!this.#hasWarned) this.#warn();
+  }
+
+  #warn(): void {
+    this.#hasWarned = true;
+    const problem = 'another peer has finished, and the model now leans toward the data of those that train on';
+    this.#node.reporter.warn('ENDS_DIFFER', `${problem}; pass max_steps, so that all peers end together`);
   }
 }

@@ -18,7 +18,7 @@ const FULL = 0.5;
  * persistent, so any excess adds to the opposition, by this factor.
  */
 const MOMENTUM = { persistence: 0.8, factor: 4.5 };
-/** Later, the model begins to fit each shard's own samples, and control variates align the updates. */
+/** Later, the model begins to fit each shard's own samples. */
 const INITIAL_WINDOWS = 3;
 /**
  * In those windows, the cosine with the others' updates is compared with the cosine with this peer's own earlier ones. In
@@ -90,8 +90,9 @@ export class ShardConflict {
    * @param isCommon Returns whether all peers train the tensor at a position, and most of its rows in each pass.
    * @param isLargeSwarm Its updates are so sparse that only the most persistent entries are sent, even with IID shards. An
    * excess of persistence then counts only while the others do not move in the same direction.
+   * @param isCorrected Whether control variates align the updates, which then agree however much the shards differ.
    */
-  endWindow(isCommon: (position: number) => boolean, isLargeSwarm = false): void {
+  endWindow(isCommon: (position: number) => boolean, isLargeSwarm = false, isCorrected = false): void {
     const earlier = this.#earlier;
     const { own, others } = this.#open;
     const { uniform, perTensor } = this.#samples;
@@ -99,7 +100,7 @@ export class ShardConflict {
     const all = perTensor.length > 0 && changed(perTensor) > changed(uniform) ? perTensor : uniform;
     const { persistence, agreement, ...sums } = measureRuns(this.#open, earlier, all);
     this.energyRatio = sums.ownEnergy / sums.othersEnergy;
-    this.#addInitial(sums);
+    this.#addInitial(sums, isCorrected);
     // What only this peer trains is persistent, and never opposed.
     const common = all.filter((run) => isCommon(this.#starts[run]!) && hasAny(others, run));
     const commonPersistence =
@@ -116,12 +117,14 @@ export class ShardConflict {
     this.#last = own;
   }
 
-  #addInitial({ product, ownEnergy, othersEnergy, ownCosine }: WindowSums): void {
+  #addInitial({ product, ownEnergy, othersEnergy, ownCosine }: WindowSums, isCorrected: boolean): void {
     if (this.disagreedAtFirst !== undefined || ownEnergy * othersEnergy === 0) return;
     const initial = this.#initial;
-    initial.product += product;
-    initial.ownEnergy += ownEnergy;
-    initial.othersEnergy += othersEnergy;
+    if (!isCorrected || initial.windows === 0) {
+      initial.product += product;
+      initial.ownEnergy += ownEnergy;
+      initial.othersEnergy += othersEnergy;
+    }
     if (++initial.windows < INITIAL_WINDOWS) return;
     const cosine = initial.product / Math.sqrt(initial.ownEnergy * initial.othersEnergy);
     this.disagreedAtFirst = cosine < MIN_COMMON_SHARE * ownCosine;

@@ -19,18 +19,18 @@ export async function attemptSplits(seed: number, trace: ((line: string) => void
   const mixed = await runSplit(split, 'random');
   const short = { ...split, steps: SPLIT_CLASSES_STEPS };
   const apart = await runSplit(short, 'by class');
-  // Sites that agree at first are not told from random shards. They must not cost much if one finishes early.
-  const together = apart.every(({ lacksSites }) => lacksSites)
-    ? null
-    : await runSplit({ ...short, stepMs: split.stepMs.map(() => split.stepMs[0]!) }, 'by class');
+  // Sites that agree at first cannot be told from random shards, so they may get a warning instead of an error.
+  const together =
+    apart.every(({ lacksSites }) => lacksSites) || apart.some(({ hasWarned }) => hasWarned)
+      ? null
+      : await runSplit({ ...short, stepMs: split.stepMs.map(() => split.stepMs[0]!) }, 'by class');
   trace?.(JSON.stringify({ mixed, apart, together }));
   const problems = {
     'steps on a random split were ignored': mixed.some(({ ignoredSteps }) => ignoredSteps > 0),
     'a random split was taken for sites': mixed.some(({ lacksSites, isUncorrected }) => lacksSites || isUncorrected),
     'steps on split classes were ignored': apart.some(({ ignoredSteps }) => ignoredSteps > 0),
     'split classes were not detected': apart.every(({ skew }) => skew < 0.5),
-    'a site was forgotten without an error':
-      together !== null && apart[0]!.accuracy < together[0]!.accuracy - TOLERANCE,
+    'a site was forgotten silently': together !== null && apart[0]!.accuracy < together[0]!.accuracy - TOLERANCE,
   };
   return Object.entries(problems).flatMap(([problem, isFound]) => (isFound ? { checker: 'splits', problem } : []));
 }
@@ -51,6 +51,7 @@ async function runSplit(split: DrawnSplit, kind: 'random' | 'by class') {
     ignoredSteps: number;
     isUncorrected: boolean;
     lacksSites: boolean;
+    hasWarned: boolean;
     skew: number;
     accuracy: number;
   }[] = [];
@@ -67,7 +68,15 @@ async function runSplit(split: DrawnSplit, kind: 'random' | 'by class') {
     const ignoredSteps = steps - loop.steps;
     const { report } = await loop.finish();
     const lacksSites = report.missingShards !== undefined;
-    outcomes[shard] = { ignoredSteps, isUncorrected, lacksSites, skew, accuracy: task.accuracy(loop.weights) };
+    const hasWarned = loop.warnings.includes('ENDS_DIFFER');
+    outcomes[shard] = {
+      ignoredSteps,
+      isUncorrected,
+      lacksSites,
+      hasWarned,
+      skew,
+      accuracy: task.accuracy(loop.weights),
+    };
   };
   await world.run(async () => {
     const loops = await world.joinAll(stepMs.length, (shard) => ({ stepMs: stepMs[shard]! }));

@@ -60,3 +60,17 @@ test.each([
   }
   expect(conflict.level).toBe(level);
 });
+
+test.each([
+  { isCorrected: true, disagreedAtFirst: true },
+  { isCorrected: false, disagreedAtFirst: false },
+])('agreement counts unless control variates have brought it about: %j', ({ isCorrected, disagreedAtFirst }) => {
+  const conflict = new ShardConflict(concatenate([{ name: 'weight', shape: [2] }]));
+  const update = (...values: number[]) => ({ positions: null, offset: 0, values: Int32Array.from(values) });
+  for (let window = 0; window < 3; window++) {
+    conflict.published(update(1, 0));
+    conflict.received(window < 2 ? update(0, 1) : update(1, 0));
+    conflict.endWindow(() => true, false, window === 2 && isCorrected);
+  }
+  expect(conflict.disagreedAtFirst).toBe(disagreedAtFirst);
+});
