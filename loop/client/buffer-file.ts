@@ -5,6 +5,7 @@ import { stateError } from '../../peer/checkpoint/checkpoint-store.ts';
 import { DEFAULT_CHECKPOINT_SECONDS } from '../../peer/engine/checkpointer.ts';
 import { MurmurError } from '../../src/support/errors.ts';
 import type { Responses } from '../process/messages.ts';
+import { DataRecord } from './data-record.ts';
 import { type LoopTensor, sizeOf } from './loop-tensors.ts';
 import { readTensors, writeTensors } from './model-file.ts';
 import { type OptimizerLike, optimizerTensors, restoreOptimizer, type StoredTensor } from './optimizer-state.ts';
@@ -28,8 +29,9 @@ export const fileStorage: BufferStorage = {
   remove: (path) => rm(path, { force: true }),
 };
 
-/** Checkpoints a model's buffers, such as the statistics of batch norm, and its optimizer, beside the peer's own checkpoint. */
+/** Checkpoints a model's buffers, such as the statistics of batch norm, its optimizer and the record of its data, beside the peer's own checkpoint. */
 export class BufferFile {
+  readonly data = new DataRecord();
   readonly #storage: BufferStorage;
   readonly #path: string;
   readonly #tensors: () => Promise<readonly StoredTensor[]>;
@@ -41,7 +43,7 @@ export class BufferFile {
     this.#tensors = tensors;
   }
 
-  /** Restores both if the peer has resumed. Returns null without a state folder. Throws STATE_UNUSABLE. */
+  /** Restores them if the peer has resumed. Returns null without a state folder. Throws STATE_UNUSABLE. */
   static async open(
     storage: BufferStorage,
     state: Responses['join']['state'],
@@ -61,18 +63,21 @@ export class BufferFile {
     }
     const current = optimizer();
     if (current !== undefined) await restoreOptimizer(current, stored);
-    return new BufferFile(storage, path, async () => [...buffers(), ...(await optimizerTensors(optimizer()))]);
+    const file = new BufferFile(storage, path, async () => [...buffers(), ...(await optimizerTensors(optimizer()))]);
+    await file.data.restore(stored);
+    return file;
   }
 
   get isDue(): boolean {
-    return this.#storage.nowMs() >= this.#nextMs;
+    return this.data.hasChanged || this.#storage.nowMs() >= this.#nextMs;
   }
 
   /** Returns SAVE_FAILED if the file cannot be written. */
   async save(): Promise<MurmurError | null> {
     const beganMs = this.#storage.nowMs();
+    this.data.hasChanged = false;
     try {
-      const tensors = await this.#tensors();
+      const tensors = [...(await this.#tensors()), ...this.data.tensors];
       if (tensors.length > 0) await this.#storage.write(this.#path, tensors);
       return null;
     } catch (error) {

@@ -10,7 +10,7 @@ import { releaseResources, resourcesOf } from './live-swarms.ts';
 import { describeTensor, LoopModel } from './loop-model.ts';
 import { type LayersModelLike, listTensors } from './loop-tensors.ts';
 import { ClientProbe, type LossProbeOptions } from './loss-probe.ts';
-import { requireRestorable } from './optimizer-state.ts';
+import { type OptimizerLike, requireRestorable } from './optimizer-state.ts';
 import { OverwriteCheck } from './overwrite-check.ts';
 import { SidecarClient, type SidecarLink } from './sidecar-client.ts';
 import { Swarm } from './swarm-handle.ts';
@@ -27,10 +27,11 @@ export interface JoinOptions<Batch = unknown> {
   /** The weights by name. Each sync overwrites them in place. */
   readonly tensors?: Readonly<Record<string, Float32Array | VariableLike>> | undefined;
   /**
-   * `adaptive` for an optimizer that normalizes its steps, such as Adam, and `linear` for SGD with or without momentum.
-   * The default follows the model's optimizer, and is `linear` for `tensors`.
+   * The `tf.Optimizer`, whose gradients are then corrected and whose state is checkpointed. For any other optimizer, pass
+   * `adaptive` if it normalizes its steps, as Adam does, and `linear` for SGD with or without momentum.
+   * The default is the model's optimizer, and `linear` for `tensors`.
    */
-  readonly optimizer?: 'linear' | 'adaptive' | undefined;
+  readonly optimizer?: OptimizerLike | 'linear' | 'adaptive' | undefined;
   /** Whether all peers end with the buffers of one of them, such as batch norm statistics. The default is true. */
   readonly broadcastBuffers?: boolean | undefined;
   /** The name of the run. Peers with different names refuse each other. */
@@ -147,6 +148,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
   const log = { info: onInfo ?? consoleLog('info'), warning: onWarning ?? consoleLog('warning') };
   const resources = resourcesOf(loopModel.all, loopOptions);
   if (await releaseResources(resources)) log.warning('this process had joined already, so its earlier peer has left');
+  const tfOptimizer = () => (typeof optimizer === 'object' ? optimizer : model?.optimizer);
   const client = host.connect(log);
   let transfer: TensorTransfer | undefined;
   try {
@@ -171,9 +173,9 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
     const overwrites = new OverwriteCheck();
     await overwrites.around(weights, () => transfer!.download('weights', weights));
     await loopModel.remember();
-    if (joined.state?.isRestored && !options.step) requireRestorable(model?.optimizer, joined.state.folder);
+    if (joined.state?.isRestored && !options.step) requireRestorable(tfOptimizer(), joined.state.folder);
     const allTensors = () => listTensors({ model, tensors });
-    const buffers = await BufferFile.open(host.openStorage(), joined.state, allTensors, () => model?.optimizer);
+    const buffers = await BufferFile.open(host.openStorage(), joined.state, allTensors, tfOptimizer);
     const parts = { buffers, client, transfer, overwrites, model: loopModel, weightNames: opening.regions.weights };
     const stopFitting = () => {
       if (model !== undefined) model.stopTraining = true;
@@ -191,8 +193,9 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         resources,
         allTensors,
         warn: log.warning,
-        optimizer: () => optimizer ?? optimizerOf(model),
-        learningRate: () => Number(model?.optimizer?.getConfig?.()['learningRate']),
+        tfOptimizer,
+        optimizer: () => (typeof optimizer === 'string' ? optimizer : kindOf(tfOptimizer())),
+        learningRate: () => Number(tfOptimizer()?.getConfig?.()['learningRate']),
       },
       joined,
     );
@@ -207,8 +210,8 @@ function consoleLog(level: LogLevel): (message: string) => void {
   return isLogLevelHidden(level) ? () => {} : (message) => console.warn(`murmuration: ${message}`);
 }
 
-function optimizerOf(model: LayersModelLike | undefined): 'linear' | 'adaptive' {
-  const name = model?.optimizer?.getClassName();
+function kindOf(optimizer: OptimizerLike | undefined): 'linear' | 'adaptive' {
+  const name = optimizer?.getClassName();
   return name === undefined || LINEAR_OPTIMIZERS.includes(name) ? 'linear' : 'adaptive';
 }
 

@@ -67,7 +67,7 @@ function tensorsOfRecord(tensors: Readonly<Record<string, Float32Array | Variabl
   });
 }
 
-function arrayValues(array: Float32Array): Values {
+export function arrayValues(array: Float32Array): Values {
   return { shape: [array.length], read: async () => array, write: (fill) => fill(array) };
 }
 

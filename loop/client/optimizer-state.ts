@@ -4,6 +4,7 @@ import { type TensorLike, upload, type Values } from './variable-values.ts';
 /** A `tf.Optimizer`. Its first weight is its number of steps. */
 export interface OptimizerLike {
   getClassName(): string;
+  applyGradients?(gradients: never): void;
   getConfig?(): Readonly<Record<string, unknown>>;
   getWeights?(): Promise<readonly { readonly tensor: TensorLike }[]>;
   setWeights?(weights: never): Promise<void>;

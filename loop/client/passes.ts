@@ -1,5 +1,5 @@
 import { DataCursor, type Draw } from '../../peer/data/data-cursor.ts';
-import type { DataReport, Deal } from '../../peer/data/lanes.ts';
+import { type DataReport, type Deal, isSameSet } from '../../peer/data/lanes.ts';
 import { type DataSetId, MAX_DATA_SETS } from '../../protocols/status/data-ledger.ts';
 
 /** The data that a loop has split. It follows the sidecar's deals, and reports what the loop's steps have used. */
@@ -12,10 +12,28 @@ export class SplitData {
   /** The data that the loop has trained on, with the latest last. */
   #trained: Passes[] = [];
   readonly #ordinals = new Map<number, number>();
+  /** Whether the loop has drawn any item. */
+  hasTaken = false;
 
   constructor(deal: Deal, skipsEpochs: boolean) {
     this.deal = deal;
     this.skipsEpochs = skipsEpochs;
+  }
+
+  /** Whether the loop has copied items out of its shares, and has taken no step while it iterated over one. */
+  get hasFixedShare(): boolean {
+    return this.hasTaken && this.#trained.length === 0;
+  }
+
+  /** Call after the first step of a resumed loop. Returns why that step has begun data anew that was trained on, or null. */
+  get repetition(): string | null {
+    const { sets } = this.deal;
+    if (this.hasFixedShare && sets.length === 0) return 'the loop copies its share, so it has no position in it';
+    const hasLaterSet = sets.some(({ size, ordinal }) => ordinal >= (this.#ordinals.get(size) ?? 0));
+    const isForgotten = sets.length === MAX_DATA_SETS && hasLaterSet && this.#trained.some((each) => !each.hasPosition);
+    return isForgotten
+      ? `the loop has split more than ${MAX_DATA_SETS} data sets, and only so many keep a position`
+      : null;
   }
 
   /** @param size The number of items, or 0 for a stream. */
@@ -67,8 +85,22 @@ export class Passes {
     return this.#data.deal.lanes;
   }
 
+  get size(): number {
+    return this.#set.size;
+  }
+
   get shares(): number {
     return this.#data.deal.shares;
+  }
+
+  /** Whether the swarm knows of training on this data set. */
+  get hasPosition(): boolean {
+    return this.#data.deal.sets.some((set) => isSameSet(set, this.#set));
+  }
+
+  /** Whether the loop has trained on a pass, or has passed through one that an earlier process has trained on. */
+  get hasTrained(): boolean {
+    return this.#steps > 0 || (this.#epoch > 0 && this.hasPosition);
   }
 
   /** Yields the items of the next pass. An item that is not taken counts as past the end of its share. */
@@ -93,6 +125,7 @@ export class Passes {
   take(draw: Draw): void {
     this.cursor.take(draw);
     this.#taken++;
+    this.#data.hasTaken = true;
   }
 
   afterStep(): void {

@@ -1,4 +1,5 @@
 import { stat } from 'node:fs/promises';
+import { stateError } from '../../peer/checkpoint/checkpoint-store.ts';
 import { configError, MurmurError } from '../../src/support/errors.ts';
 import type { LoopSummary, Responses } from '../process/messages.ts';
 import type { SwarmProgress } from '../sidecar/loop-schedule.ts';
@@ -6,12 +7,14 @@ import type { SyncPlan } from '../sidecar/syncing/loop-sync.ts';
 import type { BufferFile } from './buffer-file.ts';
 import { type EvaluateOptions, evaluateShared, type PooledScores, type ScoreFunction } from './evaluation.ts';
 import { failProcess, register, unregister } from './live-swarms.ts';
+import { LoopGradients } from './loop-gradients.ts';
 import { describeTensor, type LoopModel } from './loop-model.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 import type { ClientProbe } from './loss-probe.ts';
 import { saveWeights } from './model-file.ts';
+import type { OptimizerLike } from './optimizer-state.ts';
 import type { OverwriteCheck } from './overwrite-check.ts';
-import { SplitData } from './passes.ts';
+import { type Passes, SplitData } from './passes.ts';
 import { appendResult } from './result-log.ts';
 import type { SidecarLink } from './sidecar-client.ts';
 import { type Share, splitArray, splitAsyncStream, splitStream } from './split.ts';
@@ -29,6 +32,7 @@ interface SwarmParts {
   readonly allTensors: () => readonly LoopTensor[];
   /** The trainable tensors, in the order of the transfers. */
   readonly weightNames: readonly string[];
+  readonly tfOptimizer: () => OptimizerLike | undefined;
   readonly optimizer: () => 'linear' | 'adaptive';
   /** Returns NaN if the optimizer is out of reach. */
   readonly learningRate: () => number;
@@ -81,6 +85,12 @@ export class Swarm {
   #isMain: boolean;
   #isSyncing = false;
   readonly #data: SplitData;
+  /** The latest split of each data set. */
+  readonly #splits = new WeakMap<object, { readonly passes: Passes; readonly seed: number }>();
+  readonly #gradients: LoopGradients;
+  readonly #folder: string;
+  /** Whether the loop has resumed, and has so far neither taken a step nor asked how far the run has come. */
+  #isUnawareOfResuming: boolean;
   #sharesData = false;
   #hasReportedSharing = false;
   #finished: Promise<LoopSummary> | null = null;
@@ -97,6 +107,9 @@ export class Swarm {
     this.addresses = addresses;
     this.#data = new SplitData(deal, progress !== null || parts.hasOwnCheckpoint);
     this.#parts = parts;
+    this.#gradients = new LoopGradients(() => parts.model.named(parts.weightNames));
+    this.#folder = state?.folder ?? '';
+    this.#isUnawareOfResuming = Boolean(state?.isRestored) && step > 0 && !this.#data.skipsEpochs;
     this.#steps = step;
     this.#next = next;
     this.#isDone = done;
@@ -113,16 +126,19 @@ export class Swarm {
 
   /** The number of optimizer steps so far. A peer that joins late or restarts begins at the swarm's count. */
   get steps(): number {
+    this.#isUnawareOfResuming = false;
     return this.#steps;
   }
 
   /** With `maxSteps`, the steps per peer that the swarm has taken, for the learning rate to follow. Otherwise `steps`. */
   get progress(): number {
+    this.#isUnawareOfResuming = false;
     return this.#progress;
   }
 
   /** Whether the swarm has taken its `maxSteps`, or any peer has called `stop`. End the loop and call `finish` once it is true. */
   get done(): boolean {
+    this.#isUnawareOfResuming = false;
     return this.#isDone;
   }
 
@@ -136,16 +152,19 @@ export class Swarm {
    * for each, and a stream keeps its order. It resumes where the peer was, and includes a part of any lost peer's share.
    *
    * @param seed The seed of the shuffle, which must be the same on all peers.
+   * @throws MurmurError with the code STATE_UNUSABLE if the run in `state` has split other data
    */
   split<T>(data: ArrayLike<T>, seed?: number): Share<T>;
   split<T>(data: Iterable<T>): Iterable<T>;
   split<T>(data: AsyncIterable<T>): AsyncIterable<T>;
   split<T>(data: ArrayLike<T> | Iterable<T> | AsyncIterable<T>, seed = 0): Iterable<T> | AsyncIterable<T> {
     this.#sharesData = true;
-    if ('length' in data && (data.length === 0 || 0 in data))
-      return splitArray(data, this.#data.add(data.length), seed);
-    if (Symbol.iterator in data) return splitStream(data, this.#data.add(0));
-    if (Symbol.asyncIterator in data) return splitAsyncStream(data, this.#data.add(0));
+    if ('length' in data && (data.length === 0 || 0 in data)) {
+      if (!this.#splits.has(data)) this.#requireSameData(data);
+      return splitArray(data, this.#passesOver(data, data.length, seed), seed);
+    }
+    if (Symbol.iterator in data) return splitStream(data, this.#passesOver(data, 0, seed));
+    if (Symbol.asyncIterator in data) return splitAsyncStream(data, this.#passesOver(data, 0, seed));
     throw configError(
       'data',
       'is neither an array nor an iterable',
@@ -154,10 +173,22 @@ export class Swarm {
   }
 
   /**
+   * Corrects gradients in place for the differences between the sites' data. Call it before each step, unless the swarm
+   * knows your `tf.Optimizer`.
+   *
+   * @param gradients The gradients by the names of their `tensors`.
+   * @throws MurmurError with the code CONFIG_INVALID
+   */
+  correct(gradients: Readonly<Record<string, Float32Array>>): void {
+    this.#open();
+    this.#gradients.correct(gradients);
+  }
+
+  /**
    * Call this after each optimizer step. Every few steps it syncs, which overwrites the weights.
    *
    * @param options With `tensors`, pass the `learningRate` if it rises abruptly, or the steps may be discarded as bad ones.
-   * @throws MurmurError with the code CONFIG_INVALID, TRAINING_DIVERGED or PEER_FAILED
+   * @throws MurmurError with the code CONFIG_INVALID, STATE_UNUSABLE, TRAINING_DIVERGED or PEER_FAILED
    */
   async step(options?: { readonly learningRate?: number }): Promise<void> {
     const { transfer, overwrites, client, isSimulated, model, weightNames } = this.#open();
@@ -169,8 +200,9 @@ export class Swarm {
         await client.request({ op: 'step', steps: 1 });
       });
     }
-    this.#steps++;
     this.#data.afterStep();
+    if (this.#isUnawareOfResuming) await this.#leavingOnError(async () => this.#requirePosition());
+    this.#steps++;
     const steps = ++this.#unsyncedSteps;
     this.#advance();
     const isDue = steps >= this.#next.steps;
@@ -228,7 +260,7 @@ export class Swarm {
   callback(): FitCallback {
     const onBatchEnd = async () => {
       await this.step();
-      if (this.done) this.#parts.stopFitting();
+      if (this.#isDone) this.#parts.stopFitting();
     };
     return { onBatchEnd, onEpochEnd: (_epoch, logs) => this.log(logs ?? {}) };
   }
@@ -250,6 +282,7 @@ export class Swarm {
         op: 'end',
         steps: this.#unsyncedSteps,
         data: this.#data.report(),
+        hasFixedShare: this.#data.hasFixedShare,
         tensors,
         changed: await model.changed(),
       });
@@ -299,6 +332,36 @@ export class Swarm {
     return this.#saveAndLeave('the script called leave');
   }
 
+  /** A loop that splits the same data in each epoch goes on with the next epoch of its earlier share. */
+  #passesOver(data: object, size: number, seed: number): Passes {
+    const earlier = this.#splits.get(data);
+    const continues = earlier?.seed === seed && earlier.passes.size === size && earlier.passes.hasTrained;
+    const passes = continues ? earlier.passes : this.#data.add(size);
+    this.#splits.set(data, { passes, seed });
+    return passes;
+  }
+
+  #requireSameData(items: ArrayLike<unknown>): void {
+    const difference = this.#parts.buffers?.data.add(items, !this.#parts.hasOwnCheckpoint);
+    if (!difference) return;
+    void this.#leaveBecause('its data has changed');
+    const hint = `restore that data, and seed any shuffle of it; use an empty state folder for a new run, or pass step: ${this.#steps} to continue this one on the new data`;
+    throw stateError(this.#folder, `holds a run on other data (${difference})`, hint);
+  }
+
+  #requirePosition(): void {
+    this.#isUnawareOfResuming = false;
+    const { repetition } = this.#data;
+    if (repetition === null) return;
+    const hint =
+      'compute where to go on from swarm.steps; in a new run, split once and step while you iterate over the share';
+    throw stateError(
+      this.#folder,
+      `holds step ${this.#steps}, but the loop would repeat its data: ${repetition}`,
+      hint,
+    );
+  }
+
   async #saveAndLeave(reason: string): Promise<void> {
     const unsaved = this.#closed === null && !this.#isSyncing ? await this.#saveBuffers() : null;
     await this.#leaveBecause(reason);
@@ -308,6 +371,7 @@ export class Swarm {
 
   #leaveBecause(reason: string): Promise<void> {
     this.#departure ??= reason;
+    this.#gradients.hook(undefined);
     this.#closed ??= this.#parts.client.close(reason).finally(() => {
       this.#parts.transfer.close();
       unregister(this);
@@ -332,7 +396,7 @@ export class Swarm {
   }
 
   async #sync(weights: readonly LoopTensor[]): Promise<void> {
-    const { client, transfer, optimizer, probe } = this.#parts;
+    const { client, transfer, optimizer, tfOptimizer, probe } = this.#parts;
     const { partition } = this.#next;
     if (this.#sharesData && !this.#hasReportedSharing) {
       this.#hasReportedSharing = true;
@@ -340,7 +404,8 @@ export class Swarm {
     }
     const commit = async () => {
       const synced = { steps: this.#unsyncedSteps, optimizer: optimizer(), gradient: [], data: this.#data.report() };
-      const { next, deal, done, progress, probes, isUncorrected } = await client.request({ op: 'sync', ...synced });
+      const response = await client.request({ op: 'sync', ...synced });
+      const { next, deal, done, progress, isUncorrected } = response;
       this.#next = next;
       this.#data.deal = deal;
       this.#isDone ||= done;
@@ -348,13 +413,16 @@ export class Swarm {
       this.#unsyncedSteps = 0;
       this.#advance();
       if (isUncorrected) this.#warnOfUncorrectedGradients();
-      return probes;
+      return response;
     };
-    if (partition !== null) return transfer.stream(weights, partition, commit);
+    // The loop may have compiled its model anew.
+    this.#gradients.hook(tfOptimizer());
+    if (partition !== null) return this.#gradients.follow(await transfer.stream(weights, partition, commit), transfer);
     await transfer.upload('weights', weights);
-    const probes = await commit();
+    const response = await commit();
     await transfer.download('weights', weights);
-    if (probes) await probe!.run(client, transfer, weights);
+    await this.#gradients.follow(response, transfer);
+    if (response.probes) await probe!.run(client, transfer, weights);
   }
 
   /** Between syncs, the swarm is assumed to keep its pace. */
@@ -368,7 +436,10 @@ export class Swarm {
   #warnOfUncorrectedGradients(): void {
     if (this.#warnings.has('GRADIENTS_UNCORRECTED')) return;
     this.#warnings.add('GRADIENTS_UNCORRECTED');
-    const hint = 'mix the data, or train in a scenario, which has control variates';
+    const hint =
+      this.#parts.probe === null
+        ? 'pass your tf.Optimizer as optimizer, or call swarm.correct(gradients) before each step'
+        : 'mix the data, because untrusted peers have no control variates';
     this.#parts.warn(`the data of the peers differs, which slows training; ${hint}`);
   }
 

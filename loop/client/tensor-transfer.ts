@@ -23,7 +23,13 @@ export class TensorTransfer {
     this.#chunkEntries = chunkEntries;
   }
 
-  async upload(region: RegionOf<'upload'>, tensors: readonly Values[], first = 0): Promise<void> {
+  /** @param ranks Those of the order that `variates` answers. */
+  async upload(
+    region: RegionOf<'upload'>,
+    tensors: readonly Values[],
+    first = 0,
+    ranks?: readonly number[],
+  ): Promise<void> {
     const total = totalSize(tensors);
     const inFlight: Promise<unknown>[] = [];
     let position = 0;
@@ -38,7 +44,14 @@ export class TensorTransfer {
         position += piece.length;
         if (position < offset + count) continue;
         this.#buffer.store(slotOf(this.#buffer, slot, count));
-        inFlight[slot] = this.#send({ op: 'upload', region, slot, offset: first + offset, count });
+        inFlight[slot] = this.#send({
+          op: 'upload',
+          region,
+          slot,
+          offset: first + offset,
+          count,
+          ranks: ranks?.slice(),
+        });
       }
     }
     await Promise.all(inFlight);
@@ -70,7 +83,7 @@ export class TensorTransfer {
   }
 
   /** Collects the received updates, and syncs one partition. `commit` ends the upload. */
-  async stream(tensors: readonly LoopTensor[], partition: Range, commit: () => Promise<unknown>): Promise<void> {
+  async stream<T>(tensors: readonly LoopTensor[], partition: Range, commit: () => Promise<T>): Promise<T> {
     await this.collect(tensors);
     const views: Values[] = [];
     let offset = 0;
@@ -80,8 +93,9 @@ export class TensorTransfer {
       if (low < high) views.push(tensor.part({ low, high }));
     }
     await this.upload('weights', views, partition.low);
-    await commit();
+    const response = await commit();
     await this.download('weights', views, partition.low);
+    return response;
   }
 
   /** Adds the received updates to the trainable tensors. */

@@ -32,6 +32,7 @@ export interface TensorValues extends Values {
 }
 
 interface Engine {
+  readonly registeredVariables: Readonly<Record<string, VariableLike>>;
   makeTensor(values: Float32Array | Int32Array, shape: readonly number[], dtype: 'float32' | 'int32'): TensorLike;
   runKernel(name: string, inputs: object, attributes?: object): TensorLike;
   tidy<T>(work: () => T): T;
@@ -81,6 +82,11 @@ export function variableValues(variable: VariableLike): TensorValues {
 
 export function upload(values: Float32Array | Int32Array, shape: readonly number[] = [values.length]): TensorLike {
   return engine().makeTensor(values, shape, values instanceof Int32Array ? 'int32' : 'float32');
+}
+
+/** Returns the variable that a gradient with this name belongs to. */
+export function variableNamed(name: string): VariableLike {
+  return engine().registeredVariables[name]!;
 }
 
 function download(compute: () => TensorLike): Promise<Float32Array> {
