@@ -6,7 +6,7 @@ import { configError } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import type { Responses } from '../process/messages.ts';
 import { arrayValues, type LoopTensor, sizeOf } from './loop-tensors.ts';
-import type { OptimizerLike } from './optimizer-state.ts';
+import { clearMomentum, type OptimizerLike } from './optimizer-state.ts';
 import type { TensorTransfer } from './tensor-transfer.ts';
 import { type TensorLike, upload, variableNamed } from './variable-values.ts';
 
@@ -61,7 +61,10 @@ export class LoopGradients {
   /** Carries out the orders of a sync. */
   async follow({ discarded, variates }: Responses['sync'], transfer: TensorTransfer): Promise<void> {
     const { correction, announce, size } = variates;
-    if (discarded) for (const corrector of this.#correctors) corrector.reset();
+    if (discarded) {
+      for (const corrector of this.#correctors) corrector.reset();
+      await clearMomentum(this.#hooked);
+    }
     if (correction !== undefined) {
       const factors = { ranks: correction, values: new Float32Array(size) };
       await transfer.download('variates', [arrayValues(factors.values)]);

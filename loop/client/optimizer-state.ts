@@ -1,5 +1,5 @@
 import { stateError } from '../../peer/checkpoint/checkpoint-store.ts';
-import { type TensorLike, upload, type Values } from './variable-values.ts';
+import { type TensorLike, upload, type Values, type VariableLike, variableValues } from './variable-values.ts';
 
 /** A `tf.Optimizer`. Its first weight is its number of steps. */
 export interface OptimizerLike {
@@ -45,6 +45,21 @@ export async function restoreOptimizer(optimizer: OptimizerLike, stored: readonl
   const weights = own.map(({ name, shape }, index) => ({ name, tensor: upload(values[index]!, shape) }));
   await optimizer.setWeights?.(weights as never);
   for (const { tensor } of weights) tensor.dispose();
+}
+
+/** Otherwise the momentum of a discarded step would spoil the next rounds too. */
+export async function clearMomentum(optimizer: OptimizerLike | undefined): Promise<void> {
+  const [count, ...slots] = (await optimizer?.getWeights?.().catch(() => undefined)) ?? [];
+  count?.tensor.dispose();
+  // The slots are listed by kind, with one of each kind per variable.
+  const layouts: Record<string, readonly [kind: number, kinds: number]> = {
+    Momentum: [0, 1],
+    Adam: [0, 2],
+    RMSProp: [1, optimizer?.getConfig?.()['centered'] ? 3 : 2],
+  };
+  const [kind, kinds] = layouts[optimizer?.getClassName() ?? ''] ?? [1, 1];
+  for (const { tensor } of slots.slice((kind * slots.length) / kinds, ((kind + 1) * slots.length) / kinds))
+    await variableValues(tensor as VariableLike).write(async (values) => void values.fill(0));
 }
 
 /** A centered RMSProp has more slots. */

@@ -21,3 +21,14 @@ test('buffers are restored with the checkpoint that they belong to, and only the
   await BufferFile.open(fileStorage, { folder, isRestored: false }, tensors);
   expect([[...mean], await readdir(folder)]).toEqual([[0, 0], []]);
 });
+
+test('the record of the data survives in the file', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'buffers-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const open = async () => (await BufferFile.open(fileStorage, { folder, isRestored: true }, () => []))!;
+  const [first, later, file] = [[0.5, Number.NaN, 1e60], [1, 2], await open()];
+  for (const items of [first, later]) file.data.add(items, true);
+  expect(await file.save()).toBeNull();
+  for (const items of [first, later]) expect((await open()).data.add(items, true)).toBeNull();
+  expect((await open()).data.add(first.toReversed(), true)).toContain('differ');
+});

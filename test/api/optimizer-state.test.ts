@@ -6,7 +6,7 @@ import { initializers, layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, onTestFinished, test } from 'vitest';
 import { BufferFile, fileStorage } from '../../loop/client/buffer-file.ts';
 import { listTensors } from '../../loop/client/loop-tensors.ts';
-import { requireRestorable } from '../../loop/client/optimizer-state.ts';
+import { clearMomentum, requireRestorable } from '../../loop/client/optimizer-state.ts';
 import { useCpuBackend } from '../support/cpu-backend.ts';
 
 await useCpuBackend();
@@ -79,4 +79,20 @@ test('another optimizer starts afresh, and one that hides its state is left out'
 test('a run does not resume with an optimizer that hides its state', () => {
   expect(() => requireRestorable(tf.train.adamax(0.1), 'state')).toThrow(/lacks the state of Adamax.*pass step/);
   requireRestorable(tf.train.adam(0.1), 'state');
+});
+
+test.each([
+  ['momentum', () => tf.train.momentum(0.1, 0.9)],
+  ['Adam', () => tf.train.adam(0.1)],
+  ['RMSProp', () => tf.train.rmsprop(0.1, 0.9, 0.9)],
+  ['centered RMSProp', () => tf.train.rmsprop(0.1, 0.9, 0.9, undefined, true)],
+])('%s stops moving the weights once its momentum is cleared', async (_, create) => {
+  const [optimizer, variables] = [create(), [tf.variable(tf.ones([2])), tf.variable(tf.ones([3]))]];
+  const step = (gradient: number) => {
+    optimizer.applyGradients(variables.map(({ name, shape }) => ({ name, tensor: tf.fill(shape, gradient) })));
+    return variables.map((each) => each.arraySync());
+  };
+  const before = step(1);
+  await clearMomentum(optimizer);
+  expect(step(0)).toEqual(before);
 });
