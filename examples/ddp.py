@@ -1,4 +1,4 @@
-"""A usual DDP script, which one line turns into a swarm. It trains a classifier on generated points.
+"""A usual DDP script, which two lines turn into a swarm. It trains a classifier on generated points.
 
 torchrun --standalone --nproc-per-node 2 examples/ddp.py                                # on one machine
 torchrun --nnodes 2 --node-rank N --master-addr node0 --nproc-per-node 1 examples/ddp.py  # on each of two
@@ -38,7 +38,7 @@ scheduler = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, args.epochs * 
 
 began = time.monotonic()
 if not args.plain:
-    murmuration.join_ddp(model, optimizer)
+    swarm = murmuration.join_ddp(model, optimizer)
 
 for epoch in range(args.epochs):
     sampler.set_epoch(epoch)
@@ -47,6 +47,8 @@ for epoch in range(args.epochs):
         nn.functional.cross_entropy(model(inputs.to(device)), targets.to(device)).backward()
         optimizer.step()
         scheduler.step()
+    if epoch == args.epochs - 1 and not args.plain:
+        swarm.finish()
     dist.barrier()
     if dist.get_rank() == 0:
         with torch.no_grad():

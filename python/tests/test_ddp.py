@@ -1,7 +1,9 @@
 """`join_ddp`, which replaces the all-reduce of a DDP job."""
 
-import logging.handlers
+import contextlib
+import io
 import os
+import sys
 import time
 
 import pytest
@@ -15,7 +17,7 @@ import murmuration
 from ddp_support import in_group, weights_of
 from murmuration import MurmurationError
 from murmuration._core import live_swarms
-from support import assert_agree, loss_of, mlp, sgd, train, whole_and_streamed
+from support import assert_agree, loss_of, mlp, sgd, state_of, train, whole_and_streamed
 
 
 def train_and_finish(rank):
@@ -108,24 +110,25 @@ def test_the_learning_rate_is_that_of_the_combined_batch():
     assert in_group(2, rate_factors)[0] == pytest.approx([2**0.25, 1, 2**-0.5, 0.5])
 
 
-def end_without_finish(rank):
+def end_without_finish(rank, ending):
     model = DistributedDataParallel(mlp())
-    optimizer = sgd(model)
-    murmuration.join_ddp(model, optimizer)
+    optimizer, start = sgd(model), state_of(model)
+    swarm = murmuration.join_ddp(model, optimizer)
     train(model, optimizer, 20, shard=rank)
     dist.barrier()
+    if ending == "leave":
+        swarm.leave()
+    elif ending == "load":
+        model.load_state_dict(start)
     dist.destroy_process_group()
-    records = logging.handlers.BufferingHandler(100)
-    logging.getLogger("murmuration").addHandler(records)
-    live_swarms._leave_all()
-    return [(each.levelname, each.getMessage()) for each in records.buffer]
+    with contextlib.redirect_stderr(io.StringIO()) as errors:
+        live_swarms._leave_all()
+    return hasattr(sys, "_murmuration_exit") and "call swarm.finish() on all ranks" in errors.getvalue()
 
 
-def test_without_finish_rank_0_reports_its_distance_from_the_shared_model():
-    first, second = in_group(2, end_without_finish)
-    assert sum("the replica of rank 0 differs from the shared model by" in text for _, text in first) == 1
-    assert not any("replica of rank 0" in text for _, text in second)
-    assert "WARNING" not in dict(first + second)
+@pytest.mark.parametrize("ending", ["exit", "leave", "load"])
+def test_a_job_that_ends_with_replicas_by_mistake_fails(ending):
+    assert in_group(2, end_without_finish, ending) == [ending == "exit", False]
 
 
 def refusals(_):

@@ -136,4 +136,3 @@ def test_ddp():
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
     ran = subprocess.run([*command, "--epochs=1"], env=environment, capture_output=True, text=True, check=True)
     assert float(re.search(r"validation loss (\S+)", ran.stdout)[1]) < 1
-    assert "the replica of rank 0 differs from the shared model" in ran.stderr

@@ -1,4 +1,4 @@
-"""Fails the process if a last checkpoint could not be written, and there was no call that could raise the error."""
+"""Fails the process if its work has not been saved, and there was no call that could raise the error."""
 
 import os
 import sys
@@ -10,8 +10,9 @@ FAILURE = 1
 _unsaved: dict[str, MurmurationError] = {}
 
 
-def record(folder: str, failure: MurmurationError) -> None:
-    _unsaved[folder] = failure
+def record(subject: str, failure: MurmurationError) -> None:
+    """A later failure replaces one with the same subject, such as a state folder."""
+    _unsaved[subject] = failure
 
 
 def forget(folder: str) -> None:

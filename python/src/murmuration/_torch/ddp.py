@@ -35,8 +35,9 @@ def join_ddp(
 
     Each machine becomes a peer, whose ranks still all-reduce among themselves. On a single machine, each rank becomes a
     peer. The process group carries the addresses and the key, and otherwise works as before. The learning rate is still
-    that for the combined batch of all ranks. Calling `finish` on all ranks makes their models equal, after
-    which they may train on. The peer leaves when the script drops both the model and the result of this function.
+    that for the combined batch of all ranks. Call `finish` on all ranks before the last save, or the job ends with an
+    error. It makes their models equal, after which they may train on. The peer leaves when the script drops both the
+    model and the result of this function.
 
     Args:
         model: The model, after it has been wrapped in `DistributedDataParallel` or prepared by Accelerate. Pass
