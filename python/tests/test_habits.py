@@ -12,6 +12,7 @@ import torch
 from torch.optim.lr_scheduler import (
     ConstantLR,
     CosineAnnealingLR,
+    CosineAnnealingWarmRestarts,
     ExponentialLR,
     LambdaLR,
     LinearLR,
@@ -19,6 +20,7 @@ from torch.optim.lr_scheduler import (
     OneCycleLR,
     PolynomialLR,
     SequentialLR,
+    StepLR,
 )
 from torch.utils.data import DataLoader, Dataset, Subset, SubsetRandomSampler, TensorDataset
 
@@ -164,7 +166,15 @@ def rates_of(create_scheduler, steps, is_split=True, restart=None):
     return rates
 
 
-@pytest.mark.parametrize("create", SCHEDULES)
+ENDLESS_SCHEDULES = [
+    lambda optimizer: MultiStepLR(optimizer, [100, 150]),
+    lambda optimizer: StepLR(optimizer, 50),
+    lambda optimizer: CosineAnnealingWarmRestarts(optimizer, 50, 3),
+    lambda optimizer: SequentialLR(optimizer, [ConstantLR(optimizer), MultiStepLR(optimizer, [130])], [20]),
+]
+
+
+@pytest.mark.parametrize("create", SCHEDULES + ENDLESS_SCHEDULES)
 @pytest.mark.parametrize("restart", [None, 40])
 def test_a_schedule_that_was_sized_before_the_split_ends_with_the_last_epoch(create, restart):
     planned = rates_of(create, 200, is_split=False)

@@ -2,11 +2,12 @@
 
 import contextlib
 import copy
+import sys
 from collections.abc import Callable
 from typing import Any
 
 import torch
-from torch.optim.lr_scheduler import ConstantLR, LinearLR
+from torch.optim.lr_scheduler import ConstantLR, CosineAnnealingWarmRestarts, LinearLR, MultiStepLR, StepLR
 
 from .._core.logging import info
 from .schedulers import advance_to, count_of
@@ -15,6 +16,8 @@ MAX_EPOCHS = 1000
 # A schedule has an end if four times the steps lower it to less than this fraction. An inverse square root has none.
 STEEP = 0.45
 MAX_POWER = 24
+# The length of a schedule that only says at which epochs the rate changes.
+ENDLESS = sys.maxsize
 
 
 class SchedulePace:
@@ -54,7 +57,8 @@ class SchedulePace:
         if not self.is_active:
             self.is_active = True
             epochs = f"an epoch now has {self._own} batches instead of {self._whole}"
-            info(f"the scheduler plans {self._length} steps, but {epochs}, so it is advanced faster")
+            plan = "whole epochs" if self._length == ENDLESS else f"{self._length} steps"
+            info(f"the scheduler plans {plan}, but {epochs}, so it is advanced faster")
         self._position += count - self._count
         target = self._position * self._whole // self._own
         if target < self._length or self.may_overrun:
@@ -86,6 +90,8 @@ def planned_length(scheduler: Any, epoch: int, start: int = 0) -> int | None:
     """Returns the step at which a schedule from `start` on ends, if that is the end of an epoch of `epoch` steps."""
     if milestones := getattr(scheduler, "_milestones", None):
         return planned_length(scheduler._schedulers[-1], epoch, start + milestones[-1])
+    if changes := _changes_of(scheduler):
+        return ENDLESS if all((start + each) % epoch == 0 for each in changes) else None
     if functions := getattr(scheduler, "lr_lambdas", None):
         length = _end_of_decay(functions[0], range(epoch - start % epoch, MAX_EPOCHS * epoch, epoch))
     else:
@@ -101,6 +107,17 @@ def has_end(scheduler: Any) -> bool:
         with contextlib.suppress(Exception):
             return any(functions[0](4 * 2**power) < STEEP * functions[0](2**power) for power in range(MAX_POWER))
     return _declared_length(scheduler) is not None or bool(getattr(scheduler, "milestones", None))
+
+
+def _changes_of(scheduler: Any) -> list[int]:
+    """Returns the steps at which the rate drops or restarts. Of a periodic schedule, it returns the first two."""
+    if isinstance(scheduler, MultiStepLR):
+        return list(scheduler.milestones)
+    if isinstance(scheduler, StepLR):
+        return [scheduler.step_size, 2 * scheduler.step_size]
+    if isinstance(scheduler, CosineAnnealingWarmRestarts):
+        return [scheduler.T_0, (1 + scheduler.T_mult) * scheduler.T_0]
+    return []
 
 
 def _declared_length(scheduler: Any) -> Any:
