@@ -14,7 +14,6 @@ import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
 import { halfPrecisions } from '../../src/kernels/halves.ts';
 import type { Failure } from '../../src/support/errors.ts';
 import type { Pooled } from '../sidecar/evaluation/loop-evaluation.ts';
-import { fieldKinds } from '../sidecar/guards/data-check.ts';
 import type { ProbeRequest } from '../sidecar/guards/loop-probe.ts';
 import { observations } from '../sidecar/guards/mistakes.ts';
 import type { SwarmProgress } from '../sidecar/loop-schedule.ts';
@@ -187,7 +186,6 @@ export const requestSchema = z.discriminatedUnion('op', [
     samples: count,
     fields: dataFieldsSchema,
     names: z.array(z.string().max(128)).max(MAX_DATA_FIELDS),
-    kinds: z.array(z.enum(fieldKinds)).max(MAX_DATA_FIELDS),
   }),
   z.strictObject({ op: z.literal('observe'), observation: z.enum(observations) }),
   z.strictObject({

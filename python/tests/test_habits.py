@@ -70,7 +70,7 @@ class Shifted(Dataset):
         (lambda shard: DataLoader(TensorDataset(POINTS, torch.eye(10)[(LABELS + shard) % 10])), "is in the labels;"),
         (lambda shard: DataLoader(TensorDataset(POINTS.roll(shard, 0))), "the difference is in field 0;"),
         (lambda shard: DataLoader(Shifted(Subset(POINTS, range(shard, shard + 40)), 1)), "the indices"),
-        (lambda shard: DataLoader(Shifted(POINTS, shard)), "SPLIT_DATA_DIFFERS"),
+        (lambda shard: DataLoader(Shifted(POINTS, shard)), "is in the inputs and in the labels;"),
         (lambda shard: DataLoader(Augmented(shard)), None),
     ],
     ids=[
@@ -81,7 +81,7 @@ class Shifted(Dataset):
         "one-hot labels",
         "stored inputs",
         "wrapped subset",
-        "seeded augmentation",
+        "computed inputs",
         "augmentation",
     ],
 )

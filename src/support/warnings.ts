@@ -90,10 +90,6 @@ export const PEER_WARNINGS = {
     meaning:
       'The final model lacks over 1% of what this peer has learned, because a timeout or the `untrusted` option has limited [the last upload](../guides/own-loop.md#finishing).',
   },
-  SPLIT_DATA_DIFFERS: {
-    meaning:
-      'The data set of another peer computes other inputs, or seeds its augmentation differently. The message names [what differs](../guides/own-loop.md#different-data-on-each-peer).',
-  },
   SCHEDULE_UNFINISHED: {
     meaning:
       "The run ended before a learning rate schedule whose length the peer cannot read, such as one that is set by hand. If the schedule's length comes from `len(loader)`, create the scheduler after `join`.",

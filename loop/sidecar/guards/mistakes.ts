@@ -27,7 +27,6 @@ export class Mistakes {
   /** Whether the sketch is that of a counted step, and not of an edit. */
   #hasStepped = false;
   #hasUncountedChange = false;
-  #hasWarnedOfData = false;
   #hasWarnedOfSteps = false;
 
   constructor(node: SwarmNode) {
@@ -109,17 +108,11 @@ export class Mistakes {
   #compareData({ name, status }: Member): void {
     const theirs = status?.loop?.data;
     const difference = this.data && theirs && differenceOf(this.data, theirs);
-    if (!difference) return;
-    const problem = `shard ${status!.shard} splits other data than this peer: ${difference.text}`;
+    if (!difference || !this.#elders.has(name)) return;
+    const problem = `shard ${status!.shard} splits other data than this peer: ${difference}`;
     const hint =
-      'use the same seeds on all peers, sort file lists and sets of labels, or do not split data that is private to a peer';
-    if (difference.isCertain) {
-      if (this.#elders.has(name)) this.#found ??= configError('data', problem, hint);
-    } else if (!this.#hasWarnedOfData) {
-      this.#hasWarnedOfData = true;
-      const harmless = 'if only the augmentation is seeded differently on each peer, ignore this warning';
-      this.#node.reporter.warn('SPLIT_DATA_DIFFERS', `${problem}; ${hint}; ${harmless}`);
-    }
+      'use the same seeds on all peers, also for augmentation, sort file lists and sets of labels, or do not split data that is private to a peer';
+    this.#found ??= configError('data', problem, hint);
   }
 
   /** Equal first steps alone prove nothing: the loop may use all data in each step, or have begun with a dummy batch. */

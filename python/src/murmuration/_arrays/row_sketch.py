@@ -15,7 +15,7 @@ MAX_VALUES = 4096
 def sketch_of_rows(arrays: Sequence[Any]) -> Sketch:
     """Only arrays of numbers have a field, because a data set may compute its samples at random."""
     fields = {f"array {number}": _field_of(array) for number, array in enumerate(arrays, 1)}
-    return {"names": list(fields), "kinds": ["fixed"] * len(fields), "fields": list(fields.values())}
+    return {"names": list(fields), "fields": list(fields.values())}
 
 
 def _field_of(array: Any) -> list[int] | None:

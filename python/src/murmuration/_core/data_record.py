@@ -16,7 +16,7 @@ VERSION = 1
 TOLERANCE = 10
 
 Sketch = Mapping[str, Any]
-"""The `names`, `kinds` and `fields` of a `data` request."""
+"""The `names` and `fields` of a `data` request."""
 
 
 class _Entry(TypedDict):
@@ -24,7 +24,7 @@ class _Entry(TypedDict):
     ranks: int
     """Each rank of a process group may hold only a part of the data."""
     fields: dict[str, tuple[str, list[int]]]
-    """The kind and the projections of each field that is not random."""
+    """Each field that is not random, with a kind that only the file's format needs, and its projections."""
 
 
 class DataRecord:
@@ -78,8 +78,8 @@ def _read(path: Path) -> list[_Entry]:
 
 
 def _fields_of(sketch: Sketch | None) -> dict[str, tuple[str, list[int]]]:
-    fields = () if sketch is None else zip(sketch["names"], sketch["kinds"], sketch["fields"])
-    return {name: (kind, values) for name, kind, values in fields if values is not None}
+    fields = () if sketch is None else zip(sketch["names"], sketch["fields"])
+    return {name: ("fixed", values) for name, values in fields if values is not None}
 
 
 def _difference(saved: _Entry, now: _Entry) -> str | None:

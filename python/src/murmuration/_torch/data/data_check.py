@@ -26,7 +26,7 @@ class DataCheck:
 
     def _send(self, order: list[int] | None) -> None:
         if (sketch := self._sketch) is not None:
-            first = {"names": ORDER, "kinds": "fixed", "fields": order}
+            first = {"names": ORDER, "fields": order}
             self._post({**sketch, **{key: [value, *sketch[key]] for key, value in first.items()}})
 
 
@@ -34,4 +34,4 @@ def _sketch_of_stream(loader: Any) -> dict[str, Any] | None:
     """Each worker divides its own part of a stream among the peers. Reading samples here could use the stream up."""
     if loader is None or not is_stream(loader):
         return None
-    return {"samples": 0, "names": [WORKERS], "kinds": ["fixed"], "fields": [[1000 * max(1, loader.num_workers), 0]]}
+    return {"samples": 0, "names": [WORKERS], "fields": [[1000 * max(1, loader.num_workers), 0]]}

@@ -8,7 +8,7 @@ import numbers
 import re
 import zlib
 from collections.abc import Iterator, Mapping, Sequence, Sized
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 import torch
@@ -31,11 +31,8 @@ INDICES = "the indices of its subset"
 LABELS = re.compile(r"the labels|'(labels?|targets?|y)'")
 
 
-class Field(NamedTuple):
-    kind: str
-    """See `fieldKinds` in loop/sidecar/guards/data-check.ts."""
-    projections: list[int] | None
-    """None if the field is random."""
+Field = list[int] | None
+"""The projections of a field, or None if it is random."""
 
 
 def sketch_of(data: Any) -> dict[str, Any] | None:
@@ -52,15 +49,10 @@ def sketch_of(data: Any) -> dict[str, Any] | None:
     if len(sketches) > MAX_FIELDS:
         sketches = dict(sorted(sketches.items(), key=lambda item: not (item[0] == INDICES or LABELS.search(item[0]))))
         rest = {name: sketches.pop(name) for name in list(sketches)[MAX_FIELDS - 1 :]}
-        known = {name: each.projections for name, each in rest.items() if each.projections is not None}
-        kind = "inputs" if any(rest[name].kind != "fixed" for name in known) else "fixed"
-        sketches[f"one of {', '.join(known)}"] = Field(kind, np.sum([[0, 0], *known.values()], axis=0).tolist())
-    return {
-        "samples": len(dataset),
-        "names": [name[:MAX_NAME_LENGTH] for name in sketches],
-        "kinds": [each.kind for each in sketches.values()],
-        "fields": [each.projections for each in sketches.values()],
-    }
+        known = {name: each for name, each in rest.items() if each is not None}
+        sketches[f"one of {', '.join(known)}"] = np.sum([[0, 0], *known.values()], axis=0).tolist()
+    names = [name[:MAX_NAME_LENGTH] for name in sketches]
+    return {"samples": len(dataset), "names": names, "fields": list(sketches.values())}
 
 
 def sketch_of_order(indices: Sequence[Any]) -> list[int]:
@@ -87,7 +79,7 @@ def _sketch_indices(dataset: Any, loader: Any) -> dict[str, Field]:
     if subset is None and isinstance(sampler, ShardSampler):
         subset = sampler.sampler
     indices = getattr(subset, "indices", None)
-    return {} if indices is None else {INDICES: Field("fixed", project(_numbers(indices)))}
+    return {} if indices is None else {INDICES: project(_numbers(indices))}
 
 
 def _subset_in(dataset: Any) -> Subset[Any] | None:
@@ -99,24 +91,17 @@ def _subset_in(dataset: Any) -> Subset[Any] | None:
 def _sketch_samples(dataset: Any, loader: Any) -> dict[str, Field]:
     count = min(SAMPLES, len(dataset))
     indices = [index * len(dataset) // count for index in range(count)]
-    stored, *samples = _read(dataset, [indices, *indices * READS], loader)
+    samples = _read(dataset, indices * READS, loader)
     sketches: dict[str, Field] = {}
     for name in dict.fromkeys(name for each in samples[:count] for name in each):
         values = [each.get(name, np.zeros(0)) for each in samples]
         reads = [np.concatenate(values[at : at + count]) for at in range(0, len(samples), count)]
         is_random = not all(np.array_equal(each, reads[0]) for each in reads)
-        kind = "inputs" if not LABELS.search(name) else "fixed" if all(len(each) == 1 for each in values) else "labels"
-        kind = "fixed" if name in stored or _is_table(dataset) else kind
-        sketches[name] = Field(kind, None if is_random else project(reads[0]))
+        sketches[name] = None if is_random else project(reads[0])
     return sketches
 
 
-def _is_table(dataset: Any) -> bool:
-    """Returns whether this is a `datasets.Dataset` without a transform, which returns copies of what it stores."""
-    return type(dataset).__module__.startswith("datasets.") and dataset.format["type"] != "custom"
-
-
-def _read(dataset: Any, indices: list[Any], loader: Any) -> list[Any]:
+def _read(dataset: Any, indices: list[int], loader: Any) -> list[Any]:
     """Reads in a worker if the loader has any, because a data set may open files that must not exist before a fork."""
     workers = (
         {
@@ -137,28 +122,8 @@ class _Reader:
     def __init__(self, dataset: Any) -> None:
         self._dataset = dataset
 
-    def __getitem__(self, index: int | list[int]) -> dict[str, Any] | set[str]:
-        """Returns the fields of a sample. For several, it returns the names of those that no augmentation has made."""
-        if isinstance(index, int):
-            return _fields_of(self._dataset[index])
-        stored = self._stored_fields(index[0])
-        for each in index[1:]:
-            stored = stored and stored & self._stored_fields(each)
-        return stored
-
-    def _stored_fields(self, index: int) -> set[str]:
-        first, second = (list(itertools.islice(_named_parts(self._dataset[index]), MAX_PARTS)) for _ in range(2))
-        made = {name for (name, part), (_, again) in zip(first, second) if not _is_same_memory(part, again)}
-        return {name for name, _ in first} - made
-
-
-def _is_same_memory(first: Any, second: Any) -> bool:
-    """Python reuses small numbers, so their identity proves nothing."""
-    if torch.is_tensor(first) and torch.is_tensor(second):
-        return first.layout == torch.strided and first.data_ptr() == second.data_ptr() != 0
-    if isinstance(first, np.ndarray) and isinstance(second, np.ndarray):
-        return bool(np.may_share_memory(first, second))
-    return first is second and isinstance(first, (str, list))
+    def __getitem__(self, index: int) -> dict[str, Any]:
+        return _fields_of(self._dataset[index])
 
 
 def _fields_of(sample: Any) -> dict[str, Any]:
