@@ -21,6 +21,7 @@ Sketch = Mapping[str, Any]
 
 class _Entry(TypedDict):
     samples: int
+    """Zero for a stream."""
     ranks: int
     """Each rank of a process group may hold only a part of the data."""
     fields: dict[str, tuple[str, list[int]]]
@@ -37,7 +38,7 @@ class DataRecord:
         # A script with a checkpoint of its own also knows with which data to go on.
         self._is_checked = not has_own_checkpoint
         self._entries = self.file.load(_read) or []
-        self._is_first = True
+        self._is_first = self._is_first_stream = True
         self._seen: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
 
     def add(self, source: object, samples: int, sketch: Callable[[], Sketch | None]) -> None:
@@ -48,7 +49,16 @@ class DataRecord:
             self._seen[id(source)] = source
         is_first, self._is_first = self._is_first, False
         entry = _Entry(samples=samples, ranks=self._ranks, fields=_fields_of(sketch()) if is_first else {})
-        differences = [_difference(each, entry) for each in self._entries]
+        self._add(entry, is_first)
+
+    def add_stream(self, sketch: Sketch) -> None:
+        """Like `add`. A stream is known only once the loop has read it, so it is compared only with streams."""
+        is_first, self._is_first_stream = self._is_first_stream, False
+        self._add(_Entry(samples=0, ranks=self._ranks, fields=_fields_of(sketch)), is_first)
+
+    def _add(self, entry: _Entry, is_first: bool) -> None:
+        alike = [each for each in self._entries if (each["samples"] == 0) == (entry["samples"] == 0)]
+        differences = [_difference(each, entry) for each in alike]
         if is_first and self._is_checked and differences and all(differences):
             problem = f"holds a run on other data ({differences[0]})"
             hint = (

@@ -253,8 +253,18 @@ class Membership:
             return
         with self._requesting():
             self._data_record.add(source, samples, sketch)
-        if self._data_record.file not in self._state_files:
-            self._state_files.append(self._data_record.file)
+        self._keep(self._data_record.file)
+
+    def _record_stream(self, sketch: Sketch) -> None:
+        """Like `_record_data`, once the loop has read the first samples of a stream."""
+        if self._data_record is not None:
+            with self._requesting():
+                self._data_record.add_stream(sketch)
+            self._keep(self._data_record.file)
+
+    def _keep(self, file: StateFile) -> None:
+        if file not in self._state_files:
+            self._state_files.append(file)
 
     def _before_exit(self) -> None:
         """Runs if the script ends without an error while this peer is still a member."""

@@ -20,6 +20,8 @@ from .data.data_check import DataCheck
 from .data.data_sketch import Rows, sketch_of
 from .data.loaders import Loaders
 from .data.split import inner_loader, is_stream, split, split_loader
+from .data.stream_head import NAME, StreamHead
+from .data.stream_share import StreamShare
 from .gradient_hook import GradientHook
 from .group import Group
 from .loop_state import LoopState
@@ -62,6 +64,7 @@ class Swarm(Membership):
         self._schedule_check: ScheduleCheck | None = None
         self._schedule_hold: ScheduleHold | None = None
         self._data_check: DataCheck | None = None
+        self._unread_heads: list[StreamHead] = []
         self._draws: OwnDraws | None = None
         self._has_told_shard = self._has_stepped = False
         self._model = TrackedModel(model, optimizers, broadcast_buffers, average)
@@ -211,6 +214,7 @@ class Swarm(Membership):
         if not self._has_stepped:
             self._has_stepped = True
             self._separate_draws()
+        self._record_heads()
         self._loaders.after_step()
         super()._count(steps)
         if self._schedule_hold is not None:
@@ -230,7 +234,7 @@ class Swarm(Membership):
                 raise shared_records_error(argument, fix)
 
     def _check_data(self, data: Any, share: Any) -> None:
-        peer = self._syncs.peer
+        peer, head = self._syncs.peer, self._watch_head(share)
         if self._data_check is not None or self.peers == 1 or peer is None or self._ended.is_set():
             return
 
@@ -239,7 +243,23 @@ class Swarm(Membership):
             with self._requesting():
                 peer.stream.post("data", **sketch)
 
-        self._data_check = DataCheck(data, share, post)
+        self._data_check = DataCheck(data, share, head, post)
+
+    def _watch_head(self, share: Any) -> StreamHead | None:
+        """A script with a checkpoint of its own may have restored its stream, which then begins elsewhere."""
+        stream = getattr(inner_loader(share), "dataset", share)
+        if not isinstance(stream, StreamShare) or self._privacy.is_active or self._syncs.data.has_own_checkpoint:
+            return None
+        if (head := stream.watch_head()) is not None and self._data_record is not None:
+            self._unread_heads.append(head)
+        return head
+
+    def _record_heads(self) -> None:
+        """Call it before a step counts, so that no step on another stream reaches the swarm or the state folder."""
+        for head in list(self._unread_heads):
+            if (field := head.field) is not None:
+                self._unread_heads.remove(head)
+                self._record_stream({"names": [NAME], "fields": [field]})
 
     @deferred_interrupt()
     def _observe(self, observation: str) -> None:

@@ -2,12 +2,10 @@
 
 import collections
 import copy
-import dataclasses
 import itertools
-import numbers
 import re
 import zlib
-from collections.abc import Iterator, Mapping, Sequence, Sized
+from collections.abc import Sequence, Sized
 from typing import Any
 
 import numpy as np
@@ -15,6 +13,7 @@ import torch
 from torch.utils.data import DataLoader, IterableDataset, Subset
 
 from ..._core.projection import project
+from .sample_parts import MAX_PARTS, named_parts, parts_of
 from .sampler import ShardSampler, forked_generators, seed_host_generators
 from .split import inner_loader
 
@@ -23,8 +22,6 @@ SAMPLES = 16
 READS = 3
 # A status message has one more field, for the order of the sampler.
 MAX_FIELDS = 5
-MAX_PARTS = 1024
-MAX_DEPTH = 8
 MAX_VALUES = 4096
 MAX_NAME_LENGTH = 120
 INDICES = "the indices of its subset"
@@ -57,7 +54,7 @@ def sketch_of(data: Any) -> dict[str, Any] | None:
 
 def sketch_of_order(indices: Sequence[Any]) -> list[int]:
     """Summarizes the first indices or batches of a sampler."""
-    return project(np.concatenate([np.zeros(0), *(_numbers(part) for _, part in _parts_of(indices, ""))]))
+    return project(np.concatenate([np.zeros(0), *(_numbers(part) for _, part in parts_of(indices, ""))]))
 
 
 class Rows:
@@ -128,44 +125,9 @@ class _Reader:
 
 def _fields_of(sample: Any) -> dict[str, Any]:
     fields = collections.defaultdict(list)
-    for name, part in itertools.islice(_named_parts(sample), MAX_PARTS):
+    for name, part in itertools.islice(named_parts(sample), MAX_PARTS):
         fields[name].append(_numbers(part))
     return {name: np.concatenate(parts) for name, parts in fields.items()}
-
-
-def _named_parts(sample: Any) -> Iterator[tuple[str, Any]]:
-    if isinstance(sample, (tuple, list)) and not (isinstance(sample, list) and _is_flat(sample)):
-        names = ("the inputs", "the labels") if len(sample) == 2 else (f"field {at}" for at in itertools.count())
-        for name, each in zip(names, sample):
-            yield from _parts_of(each, name)
-    else:
-        yield from ((name or "the samples", part) for name, part in _parts_of(sample, ""))
-
-
-def _parts_of(value: Any, name: str, depth: int = MAX_DEPTH) -> Iterator[tuple[str, Any]]:
-    """Yields the leaves of a nested value. The items of a list have one name, because their number may vary."""
-    if depth > 0 and isinstance(value, (tuple, list)) and not _is_flat(value):
-        for each in value:
-            yield from _parts_of(each, name, depth - 1)
-    elif depth > 0 and (items := _items_of(value)):
-        for key in sorted(items, key=str):
-            yield from _parts_of(items[key], f"field {key!r}" + (name and f" of {name}"), depth - 1)
-    else:
-        yield name, value
-
-
-def _items_of(value: Any) -> Mapping[Any, Any]:
-    if isinstance(value, Mapping):
-        return value
-    if dataclasses.is_dataclass(value):
-        return {each.name: getattr(value, each.name) for each in dataclasses.fields(value)}
-    is_array = hasattr(value, "__array__") or hasattr(value, "__array_interface__")
-    attributes = {} if is_array else getattr(value, "__dict__", {})
-    return {key: each for key, each in attributes.items() if not key.startswith("_")}
-
-
-def _is_flat(values: Sequence[Any]) -> bool:
-    return all(isinstance(each, numbers.Number) for each in values)
 
 
 def _numbers(value: Any) -> Any:

@@ -12,6 +12,7 @@ import torch
 from torch.utils.data import IterableDataset, get_worker_info
 
 from ..._core.split_data import Passes
+from .stream_head import StreamHead
 
 # Far more than any loader has. Each worker takes one counter.
 MAX_WORKERS = 1024
@@ -28,11 +29,17 @@ class StreamShare(IterableDataset[Any]):
         self.place = shard, peers
         self.passes: Passes | None = None
         """Only for a share that the loop iterates itself."""
+        self.head: StreamHead | None = None
         self._next_pass = 0
         self._skipped = 0, 1
         # A loader's workers are new processes in each epoch, so each counts its epochs in shared memory.
         self._epochs = torch.zeros(MAX_WORKERS, dtype=torch.int64, device="cpu").share_memory_()  # type: ignore[no-untyped-call]
         self._has_skipped = torch.zeros(MAX_WORKERS, dtype=torch.bool, device="cpu").share_memory_()  # type: ignore[no-untyped-call]
+
+    def watch_head(self) -> StreamHead | None:
+        """Call it before the first pass. Returns None if each peer reads only its own files."""
+        self.head = StreamHead() if self.stream is self.whole else None
+        return self.head
 
     def next_pass(self) -> int:
         """Counts a pass of the loop, which may take several iterations, and returns its epoch."""
@@ -88,7 +95,10 @@ class StreamShare(IterableDataset[Any]):
     def _samples(self, epoch: int) -> Iterator[Any]:
         if hasattr(self.stream, "set_epoch"):
             self.stream.set_epoch(epoch)
-        for position, sample in enumerate(self.stream):
+        worker, stream = get_worker_info(), self.stream
+        if self.head is not None and epoch == 0 and (worker is None or worker.id == 0):
+            stream = self.head.watch(stream)
+        for position, sample in enumerate(stream):
             if (position // self.unit + epoch) % self._peers == self._shard:
                 yield sample
 
