@@ -2,6 +2,7 @@
 
 import shutil
 
+import numpy as np
 import pytest
 import torch
 from torch.utils.data import DataLoader, Subset, SubsetRandomSampler, TensorDataset
@@ -9,7 +10,7 @@ from torch.utils.data import DataLoader, Subset, SubsetRandomSampler, TensorData
 import murmuration
 from murmuration import MurmurationError
 from murmuration._arrays.row_sketch import sketch_of_rows
-from murmuration._core.data_record import DataRecord
+from murmuration._core.data_record import TOLERANCE, DataRecord
 from murmuration._torch.data.data_sketch import sketch_of
 from support import ROOT, in_threads, mlp, places, sgd, train
 
@@ -115,3 +116,17 @@ def test_the_array_clients_refuse_other_rows_of_the_same_length(tmp_path):
     resume(Y.numpy().astype("float16"))
     with pytest.raises(MurmurationError, match="the difference is in array 2"):
         resume(6 - Y.numpy())
+
+
+@pytest.mark.parametrize(
+    "array_of",
+    [np.array, list, lambda texts: np.array([{"text": each} for each in texts])],
+    ids=["str", "list", "dict"],
+)
+def test_the_array_clients_compare_texts_but_not_the_folders_of_files(array_of):
+    first, moved, other = (
+        sketch_of_rows([array_of([f"{folder}/{index + shift}.png" for index in range(64)])])["fields"][0]
+        for folder, shift in (("a", 0), ("b", 0), ("a", 1))
+    )
+    assert first == moved
+    assert np.abs(np.subtract(first, other)).max() > TOLERANCE
