@@ -1,5 +1,7 @@
 """The peers that split a stream compare its first samples, with each other and with their state folders."""
 
+import itertools
+
 import pytest
 import torch
 from torch.utils.data import DataLoader, IterableDataset
@@ -42,18 +44,27 @@ def test_peers_with_streams_in_another_order_are_refused():
     assert all("the first samples of its stream" in each for each in in_two_processes(run_with_worker))
 
 
-def test_the_same_stream_loses_no_sample_and_another_one_does_not_resume_it(tmp_path):
-    def with_state():
-        return [{**place, "state": tmp_path / str(shard)} for shard, place in enumerate(places(2))]
-
-    def resume(place):
-        with pytest.raises(murmuration.MurmurationError, match="holds a run on other data .*first samples"):
-            model, loader = mlp(), DataLoader(Tokens(1), 8)
-            murmuration.join(model, optimizer := sgd(model), loader=loader, **place)
-            for _ in [*loader, None]:
-                train(model, optimizer, 1)
-
-    outcomes, seen = zip(*in_threads(run, [0, 0], with_state()), strict=True)
+def test_the_same_stream_loses_no_sample():
+    outcomes, seen = zip(*in_threads(run, [0, 0], places(2)), strict=True)
     assert outcomes == ([], [])
     assert sorted(seen[0] + seen[1]) == list(range(64))
-    in_threads(resume, with_state())
+
+
+def test_a_state_folder_resumes_only_on_its_stream(tmp_path):
+    def take_steps(seed, place):
+        model, loader = mlp(), DataLoader(Tokens(seed), 8)
+        state = tmp_path / str(place.get("shard", 0))
+        swarm = murmuration.join(model, optimizer := sgd(model), loader=loader, state=state, **place)
+        for _ in itertools.islice(loader, 2):
+            train(model, optimizer, 1, swarm.shard)
+        swarm._flush()
+        swarm.leave()
+        return swarm.steps
+
+    def refuse(place):
+        with pytest.raises(murmuration.MurmurationError, match="holds a run on other data .*first samples"):
+            take_steps(1, place)
+
+    in_threads(take_steps, [0, 0], places(2))
+    in_threads(refuse, places(2))
+    assert in_threads(take_steps, [0, 0], places(2)) == [4, 4]

@@ -21,7 +21,6 @@ function outcomeOf(loop: SimulatedLoop, action: Promise<unknown>): Promise<strin
 const labels = (first: number): SplitData => ({
   samples: 100,
   names: ['the labels'],
-  kinds: ['fixed'],
   fields: [[first, 0]],
 });
 
