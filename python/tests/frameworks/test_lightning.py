@@ -8,11 +8,11 @@ import pytest
 import pytorch_lightning
 import torch
 from lightning.pytorch.callbacks import BaseFinetuning, EarlyStopping, EMAWeightAveraging, ModelCheckpoint
-from torch.utils.data import DataLoader, IterableDataset, TensorDataset
+from torch.utils.data import DataLoader, IterableDataset, TensorDataset, random_split
 
 import murmuration
 from murmuration.lightning import SwarmCallback
-from support import assert_agree, assert_same_bits, in_two_processes, loss_of, mlp, sgd, state_of, train
+from support import assert_agree, assert_same_bits, in_two_processes, loss_of, mlp, outcome_of, sgd, state_of, train
 
 QUIET = {"enable_progress_bar": False, "enable_model_summary": False, "logger": False, "accelerator": "cpu"}
 pytestmark = pytest.mark.filterwarnings("ignore:.*(does not have many workers|exists and is not empty)")
@@ -68,6 +68,17 @@ def test_peers_see_different_data_and_their_last_checkpoints_hold_the_final_mode
     before = loss_of(model, -1)
     model.load_state_dict(final)
     assert loss_of(model, -1) < before / 4
+
+
+def fit_on_unseeded_split(send, place):
+    train_set, _ = random_split(range(80), [60, 20], torch.Generator().manual_seed(place.get("shard", 0)))
+    callback = SwarmCallback(**place)
+    trainer = lightning.Trainer(max_epochs=1, callbacks=[callback], enable_checkpointing=False, **QUIET)
+    send(outcome_of(lambda: trainer.fit(module_of(), DataLoader(train_set, 10)) or callback.summary))
+
+
+def test_peers_that_have_split_off_other_validation_samples_are_refused():
+    assert all("the indices of its subset" in each for each in in_two_processes(fit_on_unseeded_split))
 
 
 def fit_or_refusal(send, place, kind, split):

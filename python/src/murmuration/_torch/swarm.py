@@ -215,6 +215,8 @@ class Swarm(Membership):
             self._has_stepped = True
             self._separate_draws()
         self._record_heads()
+        if self._data_check is not None:
+            self._data_check.update()
         self._loaders.after_step()
         super()._count(steps)
         if self._schedule_hold is not None:
@@ -282,8 +284,6 @@ class Swarm(Membership):
         self._observer.after_step(self._refuses_same_batches and self.peers > 1 and self._data_check is None)
         if self._schedule_check is not None:
             self._schedule_check.after_step(optimizer)
-        if self._data_check is not None:
-            self._data_check.update()
         if optimizer not in self._weights.copies.optimizers:
             with self._requesting():
                 self._require_scorable(optimizer)

@@ -77,12 +77,16 @@ class JoiningCallback:
         swarm._syncs.data.skips_epochs = True
         if is_supported and not is_stream(loader) and length_of(loader) > 0:
             swarm._record(loader)
-            return cycle(loader, swarm, seed, place)
-        if is_supported and is_stream(loader) and (self._split or swarm.peers == 1):
-            return stream(loader, swarm, place, stream_unit)
-        if is_supported and self._split:
+            cursor = cycle(loader, swarm, seed, place)
+        elif is_supported and is_stream(loader) and (self._split or swarm.peers == 1):
+            cursor = stream(loader, swarm, place, stream_unit)
+        elif is_supported and self._split:
             split_loader(loader, *swarm._deal_data(), seed)
+            cursor = None
         elif swarm.peers > 1:
             with swarm._requesting():
                 raise unsplit_error(is_splittable=is_supported)
-        return None
+        else:
+            return None
+        swarm._check_data(loader, loader)
+        return cursor
