@@ -16,6 +16,7 @@ from ._core.evaluation import with_direction
 from ._core.membership import Summary
 from ._core.state_file import planning
 from ._keras import batches
+from ._keras.epoch_schedule import EpochSchedule
 from ._keras.gradient_hook import GradientHook
 from ._keras.optimizer_schedule import OptimizerSchedule, count_of, has_schedule
 from ._keras.optimizer_state import KerasOptimizerState
@@ -166,6 +167,8 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
             self._own_schedule = OptimizerSchedule(
                 self.model, self._optimizer, swarm, options["step"], own_count, is_resumed
             )
+        if fit is not None and per_epoch:
+            self._share_epochs(swarm, fit.callbacks, epoch, per_epoch / self._accumulation)
         if fit is not None and self._split is not False and batches.holds_arrays(fit.epoch_iterator):
             source = fit.epoch_iterator
             swarm._record_data(source, batches.sample_count(source), lambda: batches.sketch_of(source))
@@ -174,6 +177,13 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if fit is not None and missed > 0 and self._split is not False:
             batches.skip(fit.epoch_iterator, missed)
         return swarm
+
+    def _share_epochs(self, swarm: ArraySwarm, callbacks: list[Any], epoch: int, steps_per_epoch: float) -> None:
+        max_steps, has_begun = swarm._schedule.max_steps, True
+        for each in callbacks:
+            has_begun &= each is not self
+            if max_steps is not None and isinstance(each, keras.callbacks.LearningRateScheduler):
+                swarm._schedule.add(EpochSchedule(each, epoch + has_begun, steps_per_epoch, max_steps))
 
     def _deal(self, swarm: ArraySwarm, source: Any) -> None:
         if source is not None and (self._split or batches.holds_arrays(source)):

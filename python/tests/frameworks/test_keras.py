@@ -1,5 +1,7 @@
 """What is particular to Keras. test_contract.py has what all clients promise, on both backends."""
 
+import threading
+
 import numpy as np
 import pytest
 
@@ -67,6 +69,28 @@ def test_other_data_than_arrays_needs_a_choice_of_split():
     assert fit({}, None)["complete"]
     with pytest.raises(murmuration.MurmurationError, match="pass split=True if they do"):
         in_threads(fit, places(2), [None, None])
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_scheduler_of_epochs_ends_with_the_swarm_on_a_peer_that_took_few_steps(order):
+    import keras
+
+    def fit(place, model):
+        callback = murmuration.keras.SwarmCallback(max_steps=20, **place)
+        scheduler = keras.callbacks.LearningRateScheduler(lambda epoch, rate: rate / 2)
+
+        def fall_behind(batch, logs):
+            if "join" in place:
+                wait_until(is_far_ahead.is_set)
+            elif callback.swarm.steps >= 36:
+                is_far_ahead.set()
+
+        callbacks = [*[callback, scheduler][::order], keras.callbacks.LambdaCallback(on_train_batch_begin=fall_behind)]
+        model.fit(X, X, batch_size=40, epochs=100, verbose=0, callbacks=callbacks)
+        return float(model.optimizer.learning_rate)
+
+    is_far_ahead = threading.Event()
+    assert in_threads(fit, places(2), [build(), build()]) == pytest.approx([0.01 / 2**4] * 2)
 
 
 def rates_of_fit(model, callback, epochs):
