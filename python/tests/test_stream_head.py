@@ -62,7 +62,7 @@ def test_a_state_folder_resumes_only_on_its_stream(tmp_path):
         return swarm.steps
 
     def refuse(place):
-        with pytest.raises(murmuration.MurmurationError, match="holds a run on other data .*first samples"):
+        with pytest.raises(murmuration.MurmurationError, match=r"holds a run on other data .*first samples"):
             take_steps(1, place)
 
     in_threads(take_steps, [0, 0], places(2))

@@ -19,7 +19,7 @@ UNFINISHED = (
 
 
 class DdpSwarm(Swarm):
-    """Only the script knows its last step. A `finish` at a guessed one could wait for a rank that is in a collective."""
+    """Only the script knows its last step. A `finish` at a guessed one could wait for a rank in a collective."""
 
     # DDP accepts ranks that read the same batches.
     _refuses_same_batches = False

@@ -37,7 +37,7 @@ class StreamHead:
                 yield sample
             self._digest.fill_(digest // 2)
         # `yield from` would close an iterator that the stream goes on with in its next pass.
-        for sample in samples:  # noqa: UP028
+        for sample in samples:
             yield sample
 
 
