@@ -12,6 +12,7 @@ import torch
 from torch.optim.lr_scheduler import (
     ConstantLR,
     CosineAnnealingLR,
+    CosineAnnealingWarmRestarts,
     ExponentialLR,
     LambdaLR,
     LinearLR,
@@ -19,6 +20,7 @@ from torch.optim.lr_scheduler import (
     OneCycleLR,
     PolynomialLR,
     SequentialLR,
+    StepLR,
 )
 from torch.utils.data import DataLoader, Dataset, Subset, SubsetRandomSampler, TensorDataset
 
@@ -68,7 +70,7 @@ class Shifted(Dataset):
         (lambda shard: DataLoader(TensorDataset(POINTS, torch.eye(10)[(LABELS + shard) % 10])), "is in the labels;"),
         (lambda shard: DataLoader(TensorDataset(POINTS.roll(shard, 0))), "the difference is in field 0;"),
         (lambda shard: DataLoader(Shifted(Subset(POINTS, range(shard, shard + 40)), 1)), "the indices"),
-        (lambda shard: DataLoader(Shifted(POINTS, shard)), "SPLIT_DATA_DIFFERS"),
+        (lambda shard: DataLoader(Shifted(POINTS, shard)), "is in the inputs and in the labels;"),
         (lambda shard: DataLoader(Augmented(shard)), None),
     ],
     ids=[
@@ -79,7 +81,7 @@ class Shifted(Dataset):
         "one-hot labels",
         "stored inputs",
         "wrapped subset",
-        "seeded augmentation",
+        "computed inputs",
         "augmentation",
     ],
 )
@@ -164,7 +166,15 @@ def rates_of(create_scheduler, steps, is_split=True, restart=None):
     return rates
 
 
-@pytest.mark.parametrize("create", SCHEDULES)
+ENDLESS_SCHEDULES = [
+    lambda optimizer: MultiStepLR(optimizer, [100, 150]),
+    lambda optimizer: StepLR(optimizer, 50),
+    lambda optimizer: CosineAnnealingWarmRestarts(optimizer, 50, 3),
+    lambda optimizer: SequentialLR(optimizer, [ConstantLR(optimizer), MultiStepLR(optimizer, [130])], [20]),
+]
+
+
+@pytest.mark.parametrize("create", SCHEDULES + ENDLESS_SCHEDULES)
 @pytest.mark.parametrize("restart", [None, 40])
 def test_a_schedule_that_was_sized_before_the_split_ends_with_the_last_epoch(create, restart):
     planned = rates_of(create, 200, is_split=False)
