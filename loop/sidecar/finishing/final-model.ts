@@ -34,7 +34,8 @@ export class FinalModel {
     this.#planned = planned;
   }
 
-  async agree(own: FinalStatus, { complete, cutOff }: Completeness): Promise<Outcome> {
+  /** @param hasStaleBuffers Whether this process has hardly trained with its compression. */
+  async agree(own: FinalStatus, { complete, cutOff }: Completeness, hasStaleBuffers: boolean): Promise<Outcome> {
     const { members, exchange } = this.#components.node;
     // A peer that has all updates may have exited already, and its last status can get lost.
     const hasAll = ({ status }: Member) => status?.applied?.digest === exchange.inbox.taken.digest();
@@ -42,7 +43,9 @@ export class FinalModel {
       (member) => member.status?.loop?.final && (member.live || hasAll(member)),
     );
     const haveSameStart = finishers.every(({ status }) => status!.loop!.final!.start === own.start);
-    const isEqual = await this.#copyBuffers(own, finishers);
+    const isEqual = await (own.isCompressed
+      ? this.#copyAmongEquals(own, hasStaleBuffers)
+      : this.#copyBuffers(own, finishers));
     await this.#relayUntilQuiet();
     if (!haveSameStart) throw differentStartError();
     const isMain = finishers.every((member) => byShard(this.#self(), candidateOf(member)) < 0);
@@ -57,13 +60,12 @@ export class FinalModel {
   async #copyBuffers(own: FinalStatus, finishers: readonly Member[]): Promise<boolean> {
     const { node, network, tensors } = this.#components;
     const all = [own, ...finishers.map(({ status }) => status!.loop!.final!)];
-    if (own.isCompressed) return true;
-    const leader = this.#leader();
+    const leader = this.#leader((member) => !member.status?.loop?.final?.isCompressed);
     const offered = leader === network.self ? own : node.members.get(leader)!.status!.loop?.final;
     const isEqual = haveSameChanges(all, offered?.changed);
     if (leader === network.self) {
       tensors.keepOffer();
-      await this.#serveUntilAlone();
+      await this.#serve(() => true);
       return isEqual;
     }
     // Most models have no buffers that change. Peers that cannot dial each other then need no connection.
@@ -71,10 +73,33 @@ export class FinalModel {
       tensors.keepOffer();
       return isEqual;
     }
+    return (await this.#adoptBuffers(leader)) && isEqual;
+  }
+
+  /**
+   * A compressed peer keeps its buffers, because they fit its own weights. If they are stale, it copies those of a peer
+   * that compresses alike. Returns false if that fails.
+   */
+  async #copyAmongEquals(own: FinalStatus, isStale: boolean): Promise<boolean> {
+    const { node, network, tensors } = this.#components;
+    const isEqual = ({ status }: Member) =>
+      status?.loop?.final?.isCompressed === true && status.replica?.bitsPerWeight === tensors.replica!.bits;
+    const leader = this.#leader(isEqual);
+    if (leader === network.self) {
+      await this.#serve(isEqual);
+      return true;
+    }
+    const offered = node.members.get(leader)!.status!.loop!.final!;
+    // An offer with a best model would replace the weights too.
+    return !isStale || offered.best !== undefined || offered.buffers === own.buffers || this.#adoptBuffers(leader);
+  }
+
+  async #adoptBuffers(leader: PeerName): Promise<boolean> {
+    const { node, network, tensors } = this.#components;
     try {
       if (!network.connected.has(leader)) await network.dial(node.members.get(leader)!.status!.addresses);
       await tensors.adoptBuffers(await remoteHolder(this.#components, leader));
-      return isEqual;
+      return true;
     } catch (error) {
       if (!isFailure(error)) throw error;
       return false;
@@ -85,10 +110,10 @@ export class FinalModel {
    * Returns the finishing peer with the best model, or else the one that has published the most updates since it started,
    * or else the one with the lowest shard. Step counts would not do, because a peer that has just restarted has the swarm's count but new buffers.
    */
-  #leader(): PeerName {
+  #leader(isEligible: (member: Member) => boolean): PeerName {
     const others = this.#components.node.members
       .live()
-      .filter((member) => isFinishing(member) && !member.status?.loop?.final?.isCompressed)
+      .filter((member) => isFinishing(member) && isEligible(member))
       .map(candidateOf);
     const [leader] = [this.#self(), ...others].sort(
       (a, b) => byScore(a, b) || b.published - a.published || byShard(a, b),
@@ -111,11 +136,12 @@ export class FinalModel {
     }
   }
 
-  async #serveUntilAlone(): Promise<void> {
+  /** Stays until the peers that may copy this one's buffers have left. */
+  async #serve(mayCopy: (member: Member) => boolean): Promise<void> {
     const { node, network, clock } = this.#components;
     using idle = new Timeout(clock, drainTimeoutMs(this.#planned));
     let served = network.traffic().sentByKind.replica;
-    while (!idle.hasElapsed && node.members.live().some(isFinishing)) {
+    while (!idle.hasElapsed && node.members.live().filter(mayCopy).some(isFinishing)) {
       using poll = new Timeout(clock, POLL_MS);
       await firstNotified([node.members.changes, poll]);
       if (network.traffic().sentByKind.replica > served) idle.restart();

@@ -105,7 +105,11 @@ export class LoopEnding {
       else if (tail.isPending && !isPrivate) await this.#averageTail(signal).then(deliver);
     };
     const completeness = await engine.finish({ reason: 'done', signal, close, afterTraining });
-    return new FinalModel({ ...this.#components, node }, config.peers).agree(own, completeness);
+    return new FinalModel({ ...this.#components, node }, config.peers).agree(
+      own,
+      completeness,
+      compression?.isNew ?? false,
+    );
   }
 
   /**

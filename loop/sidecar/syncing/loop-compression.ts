@@ -64,7 +64,7 @@ export class LoopCompression {
    */
   get isUntried(): boolean {
     const { node, compressor } = this.#components;
-    return this.#isNew && hasOtherReplicas(node.members, compressor.bitsPerWeight);
+    return this.isNew && hasOtherReplicas(node.members, compressor.bitsPerWeight);
   }
 
   /** Call once the peer has joined. */
@@ -97,10 +97,10 @@ export class LoopCompression {
     const { isUntried } = this;
     const [isTrained, isPruned] = [this.#isTrained && !isUntried, this.#isPruned && !isUntried];
     // A new mask may be from weights that still lacked updates. The final weights show which the swarm has trained.
-    if (this.#isNew) compressor.relax(false);
+    if (this.isNew) compressor.relax(false);
     if (isTrained) await runInSlices(compressor.refresh(1), pause);
     else {
-      if (isPruned && this.#isNew) await runInSlices(compressor.refresh(this.#progress), pause);
+      if (isPruned && this.isNew) await runInSlices(compressor.refresh(this.#progress), pause);
       compressor.relax(isPruned);
       const form = isPruned ? 'is only pruned as far as it has trained' : 'stays dense';
       const [cause, hint] = isUntried
@@ -143,7 +143,7 @@ export class LoopCompression {
   }
 
   /** Whether this process has compressed the weights all at once, and has hardly trained since. */
-  get #isNew(): boolean {
+  get isNew(): boolean {
     const { node, schedule } = this.#components;
     return this.#isLate && node.metrics.counters.localSteps < recoverySteps(schedule.terms.maxSteps);
   }

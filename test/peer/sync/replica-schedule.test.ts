@@ -178,7 +178,7 @@ scenario('a peer that joins a dense swarm with time to recover is compressed', [
 });
 
 scenario(
-  'a peer that joins its equals at the end takes its mask from the final weights',
+  'a peer that joins its equals at the end takes its mask from the final weights, and copies their buffers',
   [{ compression: SPARSE }],
   async ([first], world) => {
     await trainUntil([first], 0.92);
@@ -191,6 +191,7 @@ scenario(
     await Promise.all([first.finish(), late.finish()]);
     expect(late.weights[grown]).not.toBe(0);
     expect(sparsityOf(late)).toBeCloseTo(0.75, 2);
+    expect(late.buffer).toEqual(first.buffer);
     expect(late.warnings).not.toContain('COMPRESSION_UNFINISHED');
   },
 );
