@@ -2,6 +2,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { topologyOf } from '../../trainer/models/zoo.ts';
+import { requireTypicalSite } from '../../trainer/resolver/batch-norm.ts';
+import { openAt } from '../../trainer/resolver/data.ts';
+import { pinnedManifest } from '../support/manifest.ts';
 import { api, ScenarioRuns } from './scenario-runs.ts';
 
 const runs = new ScenarioRuns();
@@ -78,3 +82,16 @@ function halfOfClasses(site: number): string {
   const [header, ...rows] = readFileSync(testPath, 'utf8').split('\n');
   return runs.write(`part-${site}.csv`, [header, ...rows.filter((row) => Number(row.at(-1)) % 2 === site)].join('\n'));
 }
+
+test('a site can tell from its own labels that batch norm would fail', async () => {
+  const { topology } = topologyOf('resnet-8');
+  const checkOf = async (path: string, shared?: string) => {
+    const manifest = pinnedManifest({ peers: 2, model: { topology }, data: { shards: 'own', testPath: shared } });
+    const dataset = await openAt({ kind: 'table', path, testPath, shards: 'own', train: null, test: null }, 1);
+    return () => requireTypicalSite(manifest, dataset);
+  };
+  expect(await checkOf(paths[1]!, testPath)).not.toThrow();
+  expect(await checkOf(paths[1]!)).not.toThrow();
+  expect(await checkOf(halfOfClasses(0), testPath)).toThrow('differ from those in data.testPath');
+  expect(await checkOf(halfOfClasses(0))).toThrow("lacks 4 of the run's 8 classes");
+});

@@ -1,7 +1,7 @@
 import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
-import { configError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 import type { Dataset } from '../data/dataset.ts';
-import { excessSkew } from '../data/sampling/split-shards.ts';
+import { chanceSkew, excessSkew } from '../data/sampling/split-shards.ts';
 import { countsBySize, peerShard } from '../learner/peer-shard.ts';
 import { pathsOfShard } from '../learner/run-data.ts';
 import type { Manifest } from '../manifest.ts';
@@ -21,9 +21,9 @@ export interface LabeledData extends Pick<Dataset, 'outputShape'> {
  * @param sources The shared training split, or the private one of every site.
  */
 export function requireEvenBatchStatistics(manifest: Manifest, sources: readonly LabeledData[]): void {
-  const { peers, model, data } = manifest;
+  const { peers, data } = manifest;
   const isEven = data.shards !== 'own' && !(data.labelsPerPeer ?? data.dirichlet);
-  if (peers === 1 || isEven || !usesBatchStatistics(modelSpecOf(model.topology).layout)) return;
+  if (isEven || !sharesBatchNorm(manifest)) return;
   const sites = sources.flatMap(({ labels }) => (labels === null ? [] : [[...labels]]));
   if (sites.length === 0) return;
   const { outputShape } = sources[0]!;
@@ -35,8 +35,32 @@ export function requireEvenBatchStatistics(manifest: Manifest, sources: readonly
   });
   const weightOf = ({ length }: Int32Array) => (countsBySize(manifest) ? length / all.length : 1 / peers);
   const skew = shards.reduce((sum, own) => sum + weightOf(own) * excessSkew(own, all, outputShape.at(-1)!), 0);
-  if (skew <= MAX_BATCH_NORM_SKEW) return;
-  const problem =
-    'the peers have different classes, so batch norm would see other statistics in training than in inference';
-  throw configError('model', problem, 'replace BatchNormalization with GroupNormalization or LayerNormalization');
+  if (skew > MAX_BATCH_NORM_SKEW) throw skewError('the peers have different classes');
+}
+
+/**
+ * The same check for one site, which does not learn the labels of the others. The shared test set stands in for them.
+ * Without one, the site can only tell which of the run's classes it lacks.
+ */
+export function requireTypicalSite(manifest: Manifest, { train: { labels }, test, outputShape }: Dataset): void {
+  const { shards, testPath } = manifest.data;
+  if (shards !== 'own' || labels === null || !sharesBatchNorm(manifest)) return;
+  const classes = outputShape.at(-1)!;
+  if (testPath !== undefined) {
+    const skew = excessSkew(labels, test.labels!, classes) - chanceSkew(test.count, classes);
+    if (skew > MAX_BATCH_NORM_SKEW) throw skewError("this site's classes differ from those in data.testPath");
+  } else {
+    const lacked = classes - new Set(labels).size;
+    const skew = lacked / classes - chanceSkew(labels.length, classes);
+    if (skew > MAX_BATCH_NORM_SKEW) throw skewError(`this site lacks ${lacked} of the run's ${classes} classes`);
+  }
+}
+
+function sharesBatchNorm({ peers, model }: Manifest): boolean {
+  return peers > 1 && usesBatchStatistics(modelSpecOf(model.topology).layout);
+}
+
+function skewError(cause: string): MurmurError {
+  const problem = `${cause}, so batch norm would see other statistics in training than in inference`;
+  return configError('model', problem, 'replace BatchNormalization with GroupNormalization or LayerNormalization');
 }

@@ -1,4 +1,4 @@
-import { resolve } from 'node:path';
+import { resolve, sep } from 'node:path';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import { hostAddress, LAN, toJoinAddress, toMultiaddr } from '../../protocols/transports/libp2p/host-port.ts';
 import { allowedPeers } from '../../runner/keys/allowed-peers.ts';
@@ -40,6 +40,8 @@ export interface PeerSettings {
   readonly localRank?: number | undefined;
   readonly localSize?: number | undefined;
   readonly data?: string | undefined;
+  /** See `LearnerThreadInit`. */
+  readonly isDataPlanned?: boolean | undefined;
   readonly scenario?: string | undefined;
   readonly backend?: BackendName | undefined;
   readonly state?: string | undefined;
@@ -71,7 +73,12 @@ export interface PreparedPeers {
 
 /** Reads the manifest and key, and validates the settings for this process's peers. Throws CONFIG_INVALID. */
 export async function preparePeers(manifestFile: string, given: PeerSettings): Promise<PreparedPeers> {
-  return prepareRun(await readRunnableManifest(manifestFile, given.scenario), await readRunKey(given.key), given);
+  const planned = await readRunnableManifest(manifestFile, given.scenario);
+  const { path, paths = path === null ? [] : [path] } = planned.data;
+  const isDataPlanned = paths.some((each) =>
+    `${resolve(given.data ?? each)}${sep}`.startsWith(`${resolve(each)}${sep}`),
+  );
+  return prepareRun(planned, await readRunKey(given.key), { ...given, isDataPlanned });
 }
 
 /** Like `preparePeers`, for a manifest and a key that are already known. */
@@ -109,6 +116,7 @@ async function run(
     (settings[field] ?? []).map((address) => toMultiaddr(address, `--${field}`));
   await runPeers({
     manifest,
+    isDataPlanned: settings.isDataPlanned,
     listen: multiaddrsOf('listen'),
     announce: multiaddrsOf('announce'),
     // A swarm of one has nobody to find.

@@ -39,6 +39,8 @@ import { readRunFile } from './run-files.ts';
 
 export interface PeersOptions {
   readonly manifest: Manifest;
+  /** See `LearnerThreadInit`. */
+  readonly isDataPlanned?: boolean | undefined;
   /** Multiaddrs that the first peer listens on. Port 0 picks a free port. The other peers always use free ports. */
   readonly listen: readonly string[];
   /** Public multiaddrs to advertise if they differ from the listening addresses. Otherwise empty. */
@@ -80,7 +82,7 @@ export async function runPeers(options: PeersOptions): Promise<void> {
   requireHostMemory(options.manifest, options.shards.length);
   if (options.replicas !== null) await prepareModelFolder(options.replicas);
   const folders = { cacheFolder: dataCacheFolder(), tensorflowFolder: tensorflowFolder() };
-  const { manifest } = options;
+  const { manifest, isDataPlanned } = options;
   const peers = options.shards.length;
   const count = Math.min(peers, options.threads);
   const kernelThreads = Math.floor(options.threads / count);
@@ -90,7 +92,14 @@ export async function runPeers(options: PeersOptions): Promise<void> {
     first ??= event.peer;
     options.emit(event);
   };
-  const init = { manifest, isShared: peers > 1, kernelThreads, ...folders, stateFolder: stateFoldersOf(options)[0] };
+  const init = {
+    manifest,
+    isDataPlanned,
+    isShared: peers > 1,
+    kernelThreads,
+    ...folders,
+    stateFolder: stateFoldersOf(options)[0],
+  };
   const threads = new LearnerThreads(init, count, (warning) =>
     emit({ atMs: systemClock.nowMs(), peer: first!, type: 'warning', ...warning }),
   );

@@ -72,9 +72,12 @@ export function labelSkew(labels: Int32Array | null, shard: Uint32Array, classes
 
 /** Returns how far the labels of a shard are from those of a reference, beyond what chance explains. */
 export function excessSkew(labels: Int32Array, reference: Int32Array, classes: number): number {
-  // This is about the distance of a random sample from its distribution.
-  const chance = (samples: number) => Math.sqrt(classes / (2 * Math.PI * samples));
-  return distance(countsOf(labels, classes), countsOf(reference, classes)) - chance(labels.length);
+  return distance(countsOf(labels, classes), countsOf(reference, classes)) - chanceSkew(labels.length, classes);
+}
+
+/** Returns about how far the labels of a random sample are from their distribution. */
+export function chanceSkew(samples: number, classes: number): number {
+  return Math.sqrt(classes / (2 * Math.PI * samples));
 }
 
 function countsOf(labels: Int32Array, classes: number): Float64Array {

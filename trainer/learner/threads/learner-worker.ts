@@ -22,6 +22,7 @@ import { requireDeviceMemory } from '../../machine/memory-needs.ts';
 import { probeBackend } from '../../machine/tensorflow-home.ts';
 import type { Manifest } from '../../manifest.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
+import { requireTypicalSite } from '../../resolver/batch-norm.ts';
 import { runDataOf } from '../run-data.ts';
 import { openStart, startParameters, startValues } from '../start-values.ts';
 import { storedDataDigest } from '../stored-data-digest.ts';
@@ -38,6 +39,8 @@ export interface LearnerThreadInit {
   readonly tensorflowFolder: string;
   /** The state folder of the first peer, if it has one. */
   readonly stateFolder?: string | undefined;
+  /** Whether the run was planned with this peer's data, which was then compared with that of the other sites. */
+  readonly isDataPlanned?: boolean | undefined;
 }
 
 /** A call to one of the thread's learners, which is addressed by its index. */
@@ -74,10 +77,12 @@ async function loadComponents(): Promise<TrainerResources> {
   const { manifest, cacheFolder, tensorflowFolder, stateFolder } = init;
   using _ = onProgress((progress) => sendNotice(parentPort!, progress));
   const saved = await openStart(manifest);
-  const digest = manifest.data.kind === 'table' && stateFolder ? await storedDataDigest(stateFolder) : undefined;
+  const digest =
+    stateFolder && ['table', 'arrays'].includes(manifest.data.kind) ? await storedDataDigest(stateFolder) : undefined;
   const dataset = await loadDataset(runDataOf(manifest, saved, digest), manifest.seed, { disk: nodeDisk, cacheFolder });
   const { model, backend } = manifest;
   requireMatchingShapes(model.topology, dataset, modelAtFault);
+  if (!init.isDataPlanned) requireTypicalSite(manifest, dataset);
   const compute = await createCompute({
     topology: model.topology,
     task: taskForData(manifest, dataset),
