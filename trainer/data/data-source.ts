@@ -155,3 +155,8 @@ export function usedSamples(
     `use at most ${present}, or null to use all samples`,
   );
 }
+
+/** Whether a peer goes on from its checkpoint. Refusing its data then would lose the work that it has done. */
+export function isResumed({ planned }: DataFields): boolean {
+  return planned?.dataDigest !== undefined;
+}

@@ -29,6 +29,12 @@ export function describeReference({ field }: Reference): string {
   return field === 'start' ? 'the model in start' : 'the shared file in data.testPath';
 }
 
+/** Returns the error for a site's values that do not fit the preprocessing of the shared test set. */
+export function misreadError(problem: string): MurmurError {
+  const hint = "use the shared file's units and spellings, or add samples with such values to that file";
+  return configError('data.testPath', `the shared file does not fit ${problem}`, hint);
+}
+
 /**
  * Returns the error for a class that the run does not have.
  *

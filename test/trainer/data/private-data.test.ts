@@ -3,6 +3,7 @@ import { seededRandom } from '../../../src/support/random.ts';
 import type { DataFields } from '../../../trainer/data/data-source.ts';
 import { loadDataset } from '../../../trainer/data/load.ts';
 import { calibrationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
+import { network } from '../../../trainer/models/network.ts';
 import { failureOf } from '../../support/failures.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 import { npyBytes } from './arrays/npy-bytes.ts';
@@ -55,8 +56,30 @@ describe('a private table', () => {
     ],
     ['no column of theirs', 'age,sick\n1,no\n', 'the column blood is missing (found age, sick)'],
     ['texts for numbers', 'age,blood,sick\nold,A,no\n', 'old'],
+    [
+      'values that would be clipped',
+      'age,blood,sick\n300,A,no\n400,A,no\n500,B,no\n',
+      '"age": 3 of 3 values would be clipped',
+    ],
+    ['unknown categories', 'age,blood,sick\n30,A,no\n30,AB,no\n', '"blood": 1 of 2 values would be ignored'],
   ])('is refused with %s', async (_, own, problem) => {
     await expect(open('table', { 'own.csv': own, 'shared.csv': shared })).rejects.toThrow(problem);
+  });
+
+  test('is refused if a column varies only there, unless it is dropped', async () => {
+    const files = {
+      'own.csv': 'age,dose,sick\n20,1,no\n30,2,yes\n',
+      'shared.csv': 'age,dose,sick\n25,1,no\n45,1,yes\n',
+    };
+    await expect(open('table', files)).rejects.toThrow('"dose" varies in /data/own.csv');
+    expect((await open('table', files, { columns: { dose: 'drop' } })).sampleShape).toEqual([1]);
+  });
+
+  test('is refused under a manifest too, but not by a peer that resumes', async () => {
+    const files = { 'own.csv': 'age,blood,sick\n30,AB,no\n', 'shared.csv': shared };
+    const topology = network([3], ({ Dense }, x) => Dense(x, { units: 2 }));
+    await expect(open('table', files, { planned: { topology } })).rejects.toThrow('unknown categories');
+    expect((await open('table', files, { planned: { topology, dataDigest: 'stored' } })).train.count).toBe(1);
   });
 
   test('requires a shared table', async () => {

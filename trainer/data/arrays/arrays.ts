@@ -3,6 +3,7 @@ import {
   type DataFields,
   type DataSource,
   type HoldoutOptions,
+  isResumed,
   type SourceContext,
   usedSamples,
 } from '../data-source.ts';
@@ -79,7 +80,9 @@ async function openArrays(
     outputShape: [targets.outputs],
     preparation: { input, outputs: targets.classes && [...targets.classes], scale: targets.scale },
     ...all,
-    ...(reference?.dataset && { warnings: outlierWarnings(reference.dataset, input, train) }),
+    ...(reference?.dataset && {
+      warnings: outlierWarnings(reference.dataset, input, train, !reference.hasSavedInputs && !isResumed(fields)),
+    }),
     train: splitOf(train, input, targets),
     test: splitOf(test, input, targets),
     ...(firstHeldOut && { firstHeldOut: splitOf(firstHeldOut, input, targets) }),

@@ -1,7 +1,14 @@
 import { type Dataset, readTargets, sampleSize } from '../dataset.ts';
-import { MIN_OUTLIER_DEVIATIONS, type Moments, rangeLimit } from '../tables/spread.ts';
+import { misreadError } from '../reference.ts';
+import {
+  MIN_CLIP_DEVIATIONS,
+  MIN_OUTLIER_DEVIATIONS,
+  type Moments,
+  maxOutliers,
+  rangeLimit,
+} from '../tables/spread.ts';
 import { statistics, truncated } from '../tables/wording.ts';
-import type { NpyArray } from './npy-array.ts';
+import { corrupt, type NpyArray } from './npy-array.ts';
 import type { NumbersPreparation } from './numbers-preparation.ts';
 
 const MAX_WARNINGS = 20;
@@ -23,8 +30,16 @@ interface PrivateArrays {
  * Returns a warning for each column of a peer's private samples or regression targets that has values far outside the
  * range of the shared data set. The threshold is the same as for tables. Samples with several dimensions are checked as
  * a single column, because they are also standardized as one.
+ *
+ * @param mayRefuse Whether to throw CONFIG_INVALID for a column in which a table would have too many values clipped.
+ * @throws DATA_CORRUPT if a target is not finite
  */
-export function outlierWarnings(shared: Dataset, input: NumbersPreparation, own: PrivateArrays): string[] {
+export function outlierWarnings(
+  shared: Dataset,
+  input: NumbersPreparation,
+  own: PrivateArrays,
+  mayRefuse: boolean,
+): string[] {
   const { train } = shared;
   const columns = input.shape.length === 1 ? input.shape[0]! : 1;
   const inputScales = Array.from({ length: columns }, (_, column) => ({
@@ -33,12 +48,12 @@ export function outlierWarnings(shared: Dataset, input: NumbersPreparation, own:
   }));
   const readSample = (index: number, into: Float32Array) => train.read(index, into, 0);
   const inputReferences = referencesOf(train.count, sampleSize(shared), readSample, inputScales);
-  const warnings = columnWarnings(own.samples, own.rows, inputReferences);
+  const warnings = columnWarnings(own.samples, own.rows, inputReferences, mayRefuse);
   if (shared.task === 'regression') {
     const readTarget = (index: number, into: Float32Array) => readTargets(train, index, into, 0);
     const targetReferences = referencesOf(train.count, shared.targetSize, readTarget, shared.preparation!.scale!);
-    warnings.unshift(...nonFiniteWarnings(own.targets, own.rows));
-    warnings.push(...columnWarnings(own.targets, own.rows, targetReferences));
+    requireFiniteTargets(own.targets, own.rows);
+    warnings.push(...columnWarnings(own.targets, own.rows, targetReferences, mayRefuse));
   }
   return truncated(warnings, MAX_WARNINGS, `warnings about values in ${own.samples.file}`);
 }
@@ -83,22 +98,25 @@ function referencesOf(
 }
 
 /** Unlike an input, a target that is NaN or infinite cannot be replaced by the mean. It makes the loss NaN. */
-function nonFiniteWarnings({ file, shape, values }: NpyArray, rows: Uint32Array): string[] {
+function requireFiniteTargets({ file, shape, values }: NpyArray, rows: Uint32Array): void {
   const size = values.length / shape[0]!;
   const isFiniteRow = (row: number) =>
     Array.from({ length: size }, (_, at) => Number(values[row * size + at])).every(Number.isFinite);
   const invalid = rows.filter((row) => !isFiniteRow(row)).sort();
-  if (invalid.length === 0) return [];
-  return [
-    `${file}: the target is NaN or infinite in ${invalid.length} of ${rows.length} rows, first at row ${invalid[0]! + 1}; ` +
-      'remove these rows, or this peer will discard its updates and stop',
-  ];
+  if (invalid.length === 0) return;
+  const problem = `the target is NaN or infinite in ${invalid.length} of ${rows.length} rows, first at row ${invalid[0]! + 1}`;
+  throw corrupt(file, 'targets', problem, 'remove these rows');
 }
 
-function columnWarnings(array: NpyArray, rows: Uint32Array, references: readonly Reference[]): string[] {
+function columnWarnings(
+  array: NpyArray,
+  rows: Uint32Array,
+  references: readonly Reference[],
+  mayRefuse: boolean,
+): string[] {
   const values = array.values as ArrayLike<number>;
   const size = values.length / array.shape[0]!;
-  const outliers = references.map(() => ({ count: 0, distance: 0, row: 0, value: 0 }));
+  const outliers = references.map(() => ({ count: 0, far: 0, distance: 0, row: 0, value: 0 }));
   for (const row of rows) {
     for (let at = 0; at < size; at++) {
       const value = values[row * size + at]!;
@@ -108,18 +126,20 @@ function columnWarnings(array: NpyArray, rows: Uint32Array, references: readonly
       if (!Number.isFinite(distance) || distance <= limit) continue;
       const worst = outliers[at % references.length]!;
       worst.count++;
+      if (distance > MIN_CLIP_DEVIATIONS) worst.far++;
       if (distance > worst.distance) Object.assign(worst, { distance, row, value });
     }
   }
   const total = (rows.length * size) / references.length;
-  return outliers.flatMap(({ count, row, value }, column) => {
+  return outliers.flatMap(({ count, far, row, value }, column) => {
     if (count === 0) return [];
     const reference = references[column]!;
     const place = references.length === 1 ? array.file : `${array.file}: column ${column + 1}`;
-    return [
+    const problem =
       `${place}: ${count} of ${total} values ${count === 1 ? 'is' : 'are'} more than ${reference.limit} standard ` +
-        `deviations from the mean, such as ${Number(value.toPrecision(6))} at row ${row + 1} ` +
-        `(the reference data has ${statistics(reference)}); check the unit, or correct such values`,
-    ];
+      `deviations from the mean, such as ${Number(value.toPrecision(6))} at row ${row + 1} ` +
+      `(the reference data has ${statistics(reference)})`;
+    if (mayRefuse && far > maxOutliers(total)) throw misreadError(problem);
+    return `${problem}; check the unit, or correct such values`;
   });
 }

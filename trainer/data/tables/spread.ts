@@ -63,6 +63,11 @@ export function clipLimit(maxDeviations: number | undefined): number {
   return maxDeviations === undefined ? Number.POSITIVE_INFINITY : rangeLimit(maxDeviations, MIN_CLIP_DEVIATIONS);
 }
 
+/** Returns how many of a column's values can be isolated outliers. */
+export function maxOutliers(values: number): number {
+  return Math.max(2, MAX_OUTLIER_SHARE * values);
+}
+
 export function clipped(value: number, limit: number): number {
   return Math.max(-limit, Math.min(limit, value));
 }
@@ -110,7 +115,7 @@ function withoutOutliers(values: Float64Array): Float64Array {
   const median = sample[sample.length >> 1]!;
   const sampled = sample.map((value) => Math.abs(value - median)).sort();
   const tailFrom = (quantile: number) => distancesFrom(values, median, sampled[Math.floor(quantile * sampled.length)]!);
-  const allowed = Math.max(2, MAX_OUTLIER_SHARE * values.length);
+  const allowed = maxOutliers(values.length);
   // Only the tail of the distances needs sorting. The shorter one mostly holds all outliers and the value below them.
   const shorter = tailFrom(0.96);
   const distances = shorter.length > allowed + 1 ? shorter : tailFrom(0.75);

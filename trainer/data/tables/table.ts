@@ -1,10 +1,11 @@
 import { configError, type MurmurError } from '../../../src/support/errors.ts';
-import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
+import { MAX_LOST_SHARE } from '../data-loss.ts';
+import { type DataFields, type DataSource, isResumed, type SourceContext } from '../data-source.ts';
 import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../images/pixel-dataset.ts';
 import { unreadable } from '../read-file.ts';
-import { describeReference, type Reference } from '../reference.ts';
+import { describeReference, misreadError, type Reference } from '../reference.ts';
 import { firstRows, integersOf, rowsWhere } from '../sampling/row-numbers.ts';
 import type { Column } from './column.ts';
 import {
@@ -17,6 +18,7 @@ import {
 import { droppedColumns } from './dropped-columns.ts';
 import { holdsDurations, majorityFormat, unitOf } from './infer-format.ts';
 import { type FilePart, isCompared, readTrainAndTest } from './labeled-rows.ts';
+import { misreadValues } from './misread-values.ts';
 import { imageSide, pixelsOf } from './pixel-table.ts';
 import { hasCategories, holdsCodes, inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
 import { holdsSubjects, isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
@@ -101,9 +103,16 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
     ...(numeric === null ? [] : targetWarnings(table, column, numeric, rows)),
     ...valueWarnings(table, input, rows),
   ]);
-  const codes = reference?.dataset && !reference.hasSavedInputs ? hiddenCodes(train, target, input, read.types) : [];
-  if (codes.length > 0 && !isLegacy) throw configError('data.columns', codes[0]!, CODES_HINT);
-  warnings.push(...codes.map((problem) => `${problem}; ${CODES_HINT}`));
+  if (reference?.dataset && !reference.hasSavedInputs) {
+    const codes = hiddenCodes(train, target, input, read.types);
+    if (!isResumed(fields)) {
+      if (codes.length > 0) throw configError('data.columns', codes[0]!, CODES_HINT);
+      requireNoLostColumns(train, reference.dataset.columns ?? []);
+      const misread = misreadValues(train, numeric === null ? input.columns : [...input.columns, numeric]);
+      if (misread !== null) throw misreadError(misread);
+    }
+    warnings.push(...codes.map((problem) => `${problem}; ${CODES_HINT}`));
+  }
   const summary = targetSummary(train.column.name, target, numeric);
   return withDigest({
     name: table.name,
@@ -167,6 +176,19 @@ function requireNoLostCategories(site: LabeledRows, shared: readonly ColumnSumma
     const problem = `${quoted(name)} has categories in ${site.table.file}, but too few of them repeat in the shared file in data.testPath`;
     const hint = 'set the column to "category" to use it, or else to "drop"';
     throw configError('data.columns', problem, hint);
+  }
+}
+
+/** Throws CONFIG_INVALID if a column was dropped as constant or empty in the shared file, but varies at a site. */
+function requireNoLostColumns({ table, rows }: LabeledRows, shared: readonly ColumnSummary[]): void {
+  const find = columnFinder(table.columns);
+  for (const { name, type, role } of shared) {
+    const column = role === 'dropped' && ['number', 'category', 'empty'].includes(type) ? find(name) : null;
+    if (column === null) continue;
+    const others = rowsWhere(rows, (row) => !column.isSameIn(row, rows[rows.length >> 1]!));
+    if (others.length <= MAX_LOST_SHARE * rows.length) continue;
+    const problem = `${quoted(name)} varies in ${table.file}, but not in the shared file, so it would be dropped`;
+    throw configError('data.testPath', problem, 'add rows with other values, or set it to "drop" in data.columns');
   }
 }
 

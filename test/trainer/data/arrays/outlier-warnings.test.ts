@@ -53,11 +53,13 @@ describe('private arrays', () => {
     ]);
   });
 
-  test('get a warning with the first row whose target is not finite', async () => {
+  test('are refused with the first row whose target is not finite', async () => {
     const own = npz([3], 20, (_, y) => y.fill(Number.NaN, 41, 43));
-    expect(await warningsOf(own, npz([3], 20))).toEqual([
-      expect.stringMatching(/own.npz\/y: .* in 2 of 100 rows, first at row 42;/),
-    ]);
+    await expect(warningsOf(own, npz([3], 20))).rejects.toThrow(/own.npz\/y.* in 2 of 100 rows, first at row 42/);
+  });
+
+  test('are refused if they have another unit', async () => {
+    await expect(warningsOf(npz([3], 2000), npz([3], 20))).rejects.toThrow(/data.testPath: .*own.npz\/x: column 1/);
   });
 
   test('get a warning for an extreme regression target', async () => {

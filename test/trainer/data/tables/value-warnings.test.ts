@@ -55,7 +55,6 @@ async function infer(input: TablePreparation, text: string) {
 const input = (await openTable(common)).preparation!.input as TablePreparation;
 
 describe.each<[string, (text: string) => Promise<readonly string[] | undefined>]>([
-  ['a private table', async (text) => (await openPrivate(text)).warnings],
   ['a test file', async (text) => (await openTable({ 'train.csv': common, 'test.csv': text })).warnings],
   ['inference', async (text) => (await infer(input, text)).warnings],
 ])('%s', (_, warningsOf) => {
@@ -108,6 +107,11 @@ describe.each<[string, (text: string) => Promise<readonly string[] | undefined>]
     });
     expect(await warningsOf(patients(2, 100, change))).toEqual([]);
   });
+});
+
+test('a private table of the same distribution is neither refused nor warned about', async () => {
+  for (let seed = 2; seed < 8; seed++)
+    expect((await openPrivate(patients(seed, 3 * seed * seed))).warnings).toEqual([]);
 });
 
 describe('extreme values', () => {
