@@ -1,6 +1,7 @@
 import { type MetricName, merit } from '../../src/config/metrics.ts';
 import type { TensorSlot } from '../../src/config/variable-layout.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import { dropBound } from '../compression/model/drop-bound.ts';
 import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
@@ -47,14 +48,16 @@ export function shrinkContainer(
   return withTestSet(topology, components, async (compute, samples, { metrics: [metric] }) => {
     const scoreOn = async (parameters: Float32Array, by: Minibatch) =>
       (await compute.evaluate(parameters, by))[metric]!;
-    const accuracyOf = async (parameters: Float32Array) => merit(await scoreOn(parameters, samples.subset), metric);
+    const meritOf = async (parameters: Float32Array, by: Minibatch) => merit(await scoreOn(parameters, by), metric);
+    const accuracyOf = (parameters: Float32Array) => meritOf(parameters, samples.subset);
     const { layout, multiplyAdds } = modelSpecOf(topology);
     const trained = parametersOf(container);
     const seen = firstOf(samples.subset, Math.ceil(MAX_ACTIVATIONS / largestLayer(topology)));
     const layerInputs = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
     const trialCost = multiplyAdds * samples.subset.count;
     const curvature = { model: compute, samples: samples.subset, layerInputs };
-    const tensors = await shrink(container.tensors, { ...curvature, layout, loss, accuracyOf, trialCost, search });
+    const goal = { loss, accuracyOf, dropOf: await dropBound(trained, samples.subset, meritOf) };
+    const tensors = await shrink(container.tensors, { ...curvature, ...goal, layout, trialCost, search });
     const smaller = { ...container, tensors };
     const rest = otherHalf(samples);
     return {

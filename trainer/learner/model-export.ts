@@ -5,6 +5,7 @@ import type { TensorSlot } from '../../src/config/variable-layout.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { distill } from '../compression/model/distillation.ts';
+import { dropBound } from '../compression/model/drop-bound.ts';
 import type { FileSizer } from '../compression/model/file-size.ts';
 import type { ModelCompressor, Student } from '../compression/model/model-compressor.ts';
 import { shrink } from '../compression/model/shrink.ts';
@@ -126,14 +127,14 @@ export class ModelExport {
     const taught = rowsWhere(shard, (index) => !isUnseen.has(index));
     if (unseen.length === 0 || taught.length === 0) return shrunk;
     const samples = trainingSamples(dataset, STUDENT_SAMPLES_FACTOR * evaluation.samples, random, unseen);
-    const least = (await this.#meritOf(this.#values(), samples)) - loss;
+    const dropOf = await this.#dropBound(samples);
     // If the model has reached the target, a student must reach it too.
     const hasReached = await this.#meetsTarget(this.#values(), test);
     const toBeat = sizeOf(shrunk);
     const smallest = await smallestStudent(toBeat, async (bytes) => {
       const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } }, taught);
       restoreTensors(tensors, layout, this.#restored);
-      const isWithin = (await this.#meritOf(this.#restored, samples)) >= least;
+      const isWithin = (await dropOf(this.#restored)) <= loss;
       return isWithin && (!hasReached || (await this.#meetsTarget(this.#restored, test))) ? tensors : null;
     });
     return smallest !== null && sizeOf(smallest) < toBeat ? smallest : shrunk;
@@ -158,14 +159,19 @@ export class ModelExport {
     return distill({ model, sizeOf, nextBatch: () => teach(minibatches.next()) }, shared, student);
   }
 
-  #shrunk(loss: number, samples: Minibatch): Promise<readonly StoredTensor[]> {
+  #dropBound(samples: Minibatch) {
+    return dropBound(this.#values(), samples, (parameters, block) => this.#meritOf(parameters, block));
+  }
+
+  async #shrunk(loss: number, samples: Minibatch): Promise<readonly StoredTensor[]> {
     const { compressor, model } = this.#components;
     const accuracyOf = (parameters: Float32Array) => this.#meritOf(parameters, samples);
     const trialCost = modelSpecOf(this.#manifest.model.topology).multiplyAdds * samples.count;
+    const dropOf = await this.#dropBound(samples);
     const shared = this.#values();
     const layerInputs = (kernel: TensorSlot) => model.layerInputs(kernel, shared);
     const whole = compressor.tensors(shared);
-    return shrink(whole, { layout: model.layout, loss, accuracyOf, trialCost, model, samples, layerInputs });
+    return shrink(whole, { layout: model.layout, loss, accuracyOf, dropOf, trialCost, model, samples, layerInputs });
   }
 
   /** Writes the weights to `into` exactly as a reader of the model file would decode them, or else without compression. */

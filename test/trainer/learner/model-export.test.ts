@@ -3,6 +3,7 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/support/random.ts';
+import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import type { Dataset } from '../../../trainer/data/dataset.ts';
 import { imagePreparation } from '../../../trainer/data/images/normalization.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
@@ -39,8 +40,14 @@ test('pruned weights do not train, and the evaluated model is the exported one a
 });
 
 /** Exports a trained replica and checks that its last score is the score of its file. */
-async function shippedWith(compression: Partial<Manifest['compression']>, target: Partial<Manifest['target']> = {}) {
-  const trainer = await trainerOf(0, pinnedManifest({ compression, target }));
+async function shippedWith(
+  compression: Partial<Manifest['compression']>,
+  target: Partial<Manifest['target']> = {},
+  from = dataset,
+) {
+  const manifest = pinnedManifest({ compression, target });
+  const samples = evaluationSamples(from, manifest.evaluation.samples, seededRandom(1));
+  const trainer = await SteppedTrainer.start(trainerSetupOf({ compute, dataset: from, samples }, manifest));
   await trainer.train(30);
   const { accuracy } = await trainer.evaluate('final', 0);
   const file = await trainer.modelFile();
@@ -58,18 +65,20 @@ test('with an allowed loss, the file shrinks within that loss and the last score
 });
 
 test('a student replaces the compressed model if it is smaller, within the allowed loss and on target', async () => {
-  const whole = await shippedWith({});
+  // A fifth of these is enough to show that a student is within a few points.
+  const ample = { ...dataset, train: digitsDataset({ seed: 5, train: 5000, test: 1 }).train };
+  const whole = await shippedWith({}, {}, ample);
   const compression = { enabled: true, goal: '3 points', distillation: 200 };
-  const shrunk = await shippedWith({ ...compression, distillation: 0 });
-  const student = await shippedWith(compression);
+  const shrunk = await shippedWith({ ...compression, distillation: 0 }, {}, ample);
+  const student = await shippedWith(compression, {}, ample);
   expect(student.bytes).toBeLessThan(0.8 * shrunk.bytes);
   expect(student.accuracy).toBeGreaterThanOrEqual(whole.accuracy - 0.03);
 
   const loose = { ...compression, goal: '20 points' };
-  const unbound = await shippedWith(loose);
+  const unbound = await shippedWith(loose, {}, ample);
   const value = (unbound.accuracy + whole.accuracy) / 2;
   expect(unbound.accuracy).toBeLessThan(value);
-  expect((await shippedWith(loose, { value })).accuracy).toBeGreaterThanOrEqual(value);
+  expect((await shippedWith(loose, { value }, ample)).accuracy).toBeGreaterThanOrEqual(value);
 });
 
 test('a stopped peer exports first and then reports the score of the exported model', async () => {

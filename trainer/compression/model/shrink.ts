@@ -45,6 +45,8 @@ export interface ShrinkInit extends CurvatureSource {
   readonly loss: number;
   /** Evaluates the model's accuracy with the given flat parameter vector. */
   readonly accuracyOf: (parameters: Float32Array) => Promise<number>;
+  /** Judges a whole compressed model, as `dropBound` does. Defaults to the drop in `accuracyOf`. */
+  readonly dropOf?: (parameters: Float32Array) => Promise<number>;
   /** The cost of one `accuracyOf` call, in multiply-adds. */
   readonly trialCost: number;
   /** The name of a search in `budgetSearches`. Defaults to the fastest. */
@@ -58,9 +60,8 @@ interface Candidate extends Choice {
 }
 
 /**
- * Post-training compression. Chooses each tensor's density and quantization so that accuracy on the evaluation samples
- * drops by at most `init.loss`. The drop on other samples may be slightly larger. Returns the original tensors if
- * nothing can be saved.
+ * Post-training compression. Chooses each tensor's density and quantization so that accuracy drops by at most
+ * `init.loss`. Returns the original tensors if nothing can be saved.
  */
 export async function shrink(tensors: readonly StoredTensor[], init: ShrinkInit): Promise<readonly StoredTensor[]> {
   const { layout, accuracyOf } = init;
@@ -70,11 +71,12 @@ export async function shrink(tensors: readonly StoredTensor[], init: ShrinkInit)
   using trials = countProgress('compressing the model', 'trial');
   const accuracy = await accuracyOf(trained);
   const changed = trained.slice();
-  const lossOf = async (others: readonly StoredTensor[]) => {
+  const measuredDrop = async (parameters: Float32Array) => accuracy - (await accuracyOf(parameters));
+  const lossOf = async (others: readonly StoredTensor[], dropOf = measuredDrop) => {
     restoreTensors(others, layout, changed);
-    const after = await accuracyOf(changed);
+    const drop = await dropOf(changed);
     trials.advance();
-    return Math.max(0, accuracy - after);
+    return Math.max(0, drop);
   };
   const most = INITIAL_BOUND_FACTOR * loss;
   const whole = layout.tensors.filter(
@@ -99,7 +101,7 @@ export async function shrink(tensors: readonly StoredTensor[], init: ShrinkInit)
     tensors: tried,
     allowed: loss,
     initialBound: most,
-    lossWith: (places) => lossOf(stored(places)),
+    lossWith: (places) => lossOf(stored(places), init.dropOf),
     trials: Math.max(MIN_TRIALS, Math.min(MAX_TRIALS, Math.floor(SEARCH_BUDGET / init.trialCost))),
   });
   return stored(places);
