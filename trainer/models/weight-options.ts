@@ -24,6 +24,20 @@ export function withInitializer(settings: Settings): Settings {
   return { deviation: scale * normal.config.stddev, ...settings };
 }
 
+const fixedSchema = z.object({ class_name: z.enum(['Constant', 'Identity', 'Ones', 'Zeros']) });
+/** The fixed initializers that layers have by default, each after its option. */
+const DEFAULT_VALUES = /^((gamma|moving_variance)_initializer Ones|(alpha|beta|bias|moving_mean)_initializer Zeros)$/;
+
+/** Throws CONFIG_INVALID if a layer asks for particular initial values, which weights drawn from the seed would replace. */
+export function refuseFixedInitializers(settings: Settings): void {
+  for (const [key, value] of Object.entries(settings)) {
+    const kind = fixedSchema.safeParse(value).data?.class_name;
+    if (kind === undefined || DEFAULT_VALUES.test(`${key} ${kind}`)) continue;
+    const problem = `the layer ${settings['name']} has the ${key} ${kind}, but the run would draw its own initial weights`;
+    throw configError('start', problem, "set start to 'weights' to keep those of your model");
+  }
+}
+
 /**
  * Throws CONFIG_INVALID if a layer has a regularizer or a constraint, because training would not apply it.
  *

@@ -7,8 +7,9 @@ import { refuseHuggingFaceModel } from '../formats/interchange/hugging-face.ts';
 import { openContainer } from '../machine/container-file.ts';
 import type { Manifest } from '../manifest.ts';
 import { endsInSigmoid, withLinearOutput, withOutputs } from '../models/head.ts';
-import { modelSpecOf, type Topology } from '../models/model-spec.ts';
+import { graphOf, modelSpecOf, type Topology } from '../models/model-spec.ts';
 import { restructured } from '../models/structures.ts';
+import { refuseFixedInitializers } from '../models/weight-options.ts';
 import { type DataShapes, topologyOf, zooNames } from '../models/zoo.ts';
 import { requireLossOfTask } from './compiled-loss.ts';
 import { dataSpecOf, shapesOfData } from './data.ts';
@@ -71,6 +72,9 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
     };
     const model = await buildModel(source, checkedShapes);
     const given = topologyOf(model);
+    if (scenario.start === null && 'getWeights' in model) {
+      for (const { config } of graphOf(model.toJSON(null, false))) refuseFixedInitializers(config);
+    }
     if ('loss' in model && model.loss != null) {
       const { task } = await taskOfRun(scenario, await dataSpecOf(scenario, workingFolder));
       requireLossOfTask(model.loss, task?.name ?? 'classification', modelSpecOf(given.topology).outputShape.at(-1)!);

@@ -3,6 +3,8 @@ import { tf } from '../../../api/index.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { network } from '../../../trainer/models/network.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
+import { resolveScenario } from '../../../trainer/resolver/define-scenario.ts';
+import { modelOf } from '../../../trainer/resolver/model.ts';
 
 const VECTOR = { name: 'own', inputShape: [4] };
 const IMAGE = { name: 'own', inputShape: [4, 4, 1], kernelSize: 2 };
@@ -50,4 +52,19 @@ test('a normal initializer sets the scale of the initial weights', () => {
   const drawn = kernelInitializer.apply([100, 100]).dataSync() as Float32Array;
   const deviation = Math.hypot(...drawn) / 100;
   expect(deviationOf(layers.dense({ ...VECTOR, units: 2, kernelInitializer }))).toBeCloseTo(deviation, 1);
+});
+
+test('particular initial values are refused unless the run starts from them', async () => {
+  const modelWith = (options: object, start: string | null) => {
+    const stack = [layers.dense({ ...VECTOR, units: 2, ...options }), layers.batchNormalization(), layers.prelu()];
+    return modelOf(
+      resolveScenario({ name: 'own', model: tf.sequential({ layers: stack }), start, limits: { samples: 100 } }),
+      '.',
+    );
+  };
+  await modelWith({}, null);
+  for (const options of [{ biasInitializer: 'ones' }, { kernelInitializer: 'zeros' }]) {
+    await expect(modelWith(options, null)).rejects.toThrow("set start to 'weights'");
+    await modelWith(options, 'weights');
+  }
 });
