@@ -67,3 +67,16 @@ test('a stored model with a hashed column encodes listed and other categories as
   const { stdout } = await workplace.run('predict', sample('table.mur'), sample('new.csv'), '--json');
   expect(JSON.parse(stdout)).toMatchObject({ accuracy: 1, warnings: [] });
 });
+
+test('murmur peer refuses batch norm for private labels that the plan has not seen', async () => {
+  await workplace.write('common.csv', table());
+  await workplace.write('low.csv', table().replaceAll(/.*high\n/g, ''));
+  const layers = `({ Dense, BatchNormalization }, x) => Dense(BatchNormalization(x), { units: 2 })`;
+  const rest = `data: { kind: 'table', shards: 'own', testPath: 'common.csv' }, peers: 2, limits: { samples: 100 }`;
+  const script = `export default { name: 'far', model: network([1], ${layers}), ${rest} };`;
+  await workplace.write('far.mjs', `import { network } from 'murmuration';\n${script}`);
+  expect((await workplace.run('plan', 'far.mjs', '--out', 'far.json')).status).toBe(0);
+  const flags = ['--run', 'far.json', '--data', 'low.csv', '--listen', '/ip4/127.0.0.1/tcp/0'];
+  const { status, stderr } = await workplace.run('peer', ...flags);
+  expect([status, stderr]).toEqual([2, expect.stringContaining('GroupNormalization')]);
+});
