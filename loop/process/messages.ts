@@ -22,7 +22,7 @@ import type { SyncPlan } from '../sidecar/syncing/loop-sync.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 
 /** The version of the protocol between a client and its sidecar. See README.md. */
-export const SIDECAR_PROTOCOL_VERSION = 18;
+export const SIDECAR_PROTOCOL_VERSION = 19;
 /** The number of chunks in the transfer buffer, and thus in flight. */
 export const BUFFER_SLOTS = 4;
 /** The words in a slot. Each request wakes both processes, which costs as much as moving 100,000 values. */

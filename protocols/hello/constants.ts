@@ -3,7 +3,7 @@ import type { Rate } from '../../src/support/rate-limit.ts';
 /** The handshake that runs first on every new connection, to check that both peers belong to the same run. */
 export const HELLO_PROTOCOL = '/murmuration/hello/1';
 /** The version of all wire formats and of the learning rule. Peers train together only if it is equal. */
-export const PROTOCOLS_VERSION = 28;
+export const PROTOCOLS_VERSION = 29;
 /** The digests of all manifest sections take about 250 bytes. The limit leaves room for new sections. */
 export const HELLO_MAX_BYTES = 1024;
 /** A live peer answers within milliseconds, even while another of its threads loads a large data set. */

@@ -17,7 +17,7 @@ from .errors import MurmurationError
 from .logging import info, warn
 from .node import start_script
 
-PROTOCOL_VERSION = 18
+PROTOCOL_VERSION = 19
 # Time for the peer to deliver its last updates and write a checkpoint. Slurm allows a canceled job 30 seconds.
 EXIT_TIMEOUT_SECONDS = 25
 QUOTED_LINES = 10
