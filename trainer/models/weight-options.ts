@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { configError } from '../../src/support/errors.ts';
+import type { GraphLayer } from './layer-graph.ts';
 
 type Settings = Readonly<Record<string, unknown>>;
 
@@ -24,17 +25,34 @@ export function withInitializer(settings: Settings): Settings {
   return { deviation: scale * normal.config.stddev, ...settings };
 }
 
-const fixedSchema = z.object({ class_name: z.enum(['Constant', 'Identity', 'Ones', 'Zeros']) });
+/** An initializer is given by its name, as JSON or as an object of TensorFlow.js. */
+const kindSchema = z.union([
+  z.string(),
+  z.object({ class_name: z.string() }).transform(({ class_name }) => class_name),
+  z
+    .custom<object>((value) => value instanceof Object)
+    .transform(({ constructor: own }) => Reflect.get(own, 'className')),
+]);
+const FIXED_VALUES = /_initializer (constant|identity|ones|zeros)$/i;
 /** The fixed initializers that layers have by default, each after its option. */
-const DEFAULT_VALUES = /^((gamma|moving_variance)_initializer Ones|(alpha|beta|bias|moving_mean)_initializer Zeros)$/;
+const DEFAULT_VALUES = /^((gamma|moving_variance)_initializer ones|(alpha|beta|bias|moving_mean)_initializer zeros)$/i;
 
-/** Throws CONFIG_INVALID if a layer asks for particular initial values, which weights drawn from the seed would replace. */
-export function refuseFixedInitializers(settings: Settings): void {
-  for (const [key, value] of Object.entries(settings)) {
-    const kind = fixedSchema.safeParse(value).data?.class_name;
-    if (kind === undefined || DEFAULT_VALUES.test(`${key} ${kind}`)) continue;
-    const problem = `the layer ${settings['name']} has the ${key} ${kind}, but the run would draw its own initial weights`;
-    throw configError('start', problem, "set start to 'weights' to keep those of your model");
+/**
+ * Throws CONFIG_INVALID if a layer asks for particular initial values, which weights drawn from the seed would replace.
+ *
+ * @param hasWeights Whether the model comes with weights that the run could start from.
+ */
+export function refuseFixedInitializers(graph: readonly GraphLayer[], hasWeights: boolean): void {
+  for (const { className, config } of graph) {
+    for (const [key, value] of Object.entries(config)) {
+      const option = `${key} ${kindSchema.safeParse(value).data}`;
+      if (!FIXED_VALUES.test(option) || DEFAULT_VALUES.test(option)) continue;
+      const problem = `the layer ${config['name']} (${className}) has the ${option}, but the run would draw its own initial weights`;
+      const hint = hasWeights
+        ? "set start to 'weights' to keep those of your model"
+        : `remove ${key}, or set start to a file that has the weights`;
+      throw configError('start', problem, hint);
+    }
   }
 }
 

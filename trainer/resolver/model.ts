@@ -72,9 +72,7 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
     };
     const model = await buildModel(source, checkedShapes);
     const given = topologyOf(model);
-    if (scenario.start === null && 'getWeights' in model) {
-      for (const { config } of graphOf(model.toJSON(null, false))) refuseFixedInitializers(config);
-    }
+    if (scenario.start === null) refuseFixedInitializers(graphOf(model.toJSON(null, false)), 'getWeights' in model);
     if ('loss' in model && model.loss != null) {
       const { task } = await taskOfRun(scenario, await dataSpecOf(scenario, workingFolder));
       requireLossOfTask(model.loss, task?.name ?? 'classification', modelSpecOf(given.topology).outputShape.at(-1)!);
@@ -87,16 +85,18 @@ async function givenModelOf(scenario: Scenario, workingFolder: string): Promise<
   }
   const file = modelFile(source, workingFolder);
   if (file === null) return topologyOf(source);
-  const { name, topology } = await modelIn(file);
+  const { name, topology } = await modelIn(file, scenario);
   return { name, topology: scenario.newHead ? withOutputs(topology, (await shapes()).outputShape.at(-1)!) : topology };
 }
 
-async function modelIn(file: string): Promise<ReturnType<typeof topologyOf>> {
+async function modelIn(file: string, { start }: Scenario): Promise<ReturnType<typeof topologyOf>> {
   if (file.endsWith('.mur')) return (await openContainer(file)).model;
   await refuseHuggingFaceModel(nodeDisk, file, 'model');
   // Imported lazily, because it loads TensorFlow.js.
   const { readTopology } = await import('../formats/interchange/read-layers-model.ts');
-  return { name: 'model', topology: await readTopology(nodeDisk, file) };
+  const { topology, graph, hasWeights } = await readTopology(nodeDisk, file);
+  if (start === null) refuseFixedInitializers(graph, hasWeights);
+  return { name: 'model', topology };
 }
 
 /** Only text has a prediction for each position of a sample. */

@@ -1,3 +1,6 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { tf } from '../../../api/index.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
@@ -67,4 +70,23 @@ test('particular initial values are refused unless the run starts from them', as
     await expect(modelWith(options, null)).rejects.toThrow("set start to 'weights'");
     await modelWith(options, 'weights');
   }
+});
+
+test('so are those of a network and of a model.json', async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'initializers-'));
+  const resolved = (model: string | ReturnType<typeof network>) =>
+    modelOf(resolveScenario({ name: 'own', model, limits: { samples: 100 } }), folder.path);
+  const networkWith = (biasInitializer: unknown) =>
+    network([4], ({ Dense }, x) => Dense(x, { units: 2, biasInitializer: biasInitializer as string }));
+  await resolved(networkWith('zeros'));
+  for (const given of ['ones', tf.initializers.constant({ value: 2 })])
+    await expect(resolved(networkWith(given))).rejects.toThrow('remove bias_initializer');
+
+  const fileWith = (kernelInitializer: string) => {
+    const model = tf.sequential({ layers: [layers.dense({ ...VECTOR, units: 4, kernelInitializer })] });
+    writeFileSync(join(folder.path, 'model.json'), model.toJSON() as string);
+    return 'model.json';
+  };
+  await resolved(fileWith('heNormal'));
+  await expect(resolved(fileWith('identity'))).rejects.toThrow('remove kernel_initializer');
 });

@@ -23,6 +23,12 @@ export interface ImportedModel {
   readonly remarks: readonly string[];
 }
 
+/** The layers of a model file. Unlike `topology`, `graph` still has their initializers. */
+interface Architecture extends Pick<KerasTopology, 'graph'> {
+  readonly topology: Topology;
+  readonly hasWeights: boolean;
+}
+
 const weightsSchema = z.looseObject({ weightsManifest: weightsManifestSchema });
 
 /**
@@ -62,8 +68,11 @@ export function readLayersModel(disk: Disk, path: string): Promise<ImportedModel
  *
  * @throws FILE_INVALID if the file is malformed or the model is not supported
  */
-export function readTopology(disk: Disk, path: string): Promise<Topology> {
-  return withFileErrors(path, async () => (await readLayers(disk, path, 'training')).spec.topology);
+export function readTopology(disk: Disk, path: string): Promise<Architecture> {
+  return withFileErrors(path, async () => {
+    const { json, keras, spec } = await readLayers(disk, path, 'training');
+    return { topology: spec.topology, graph: keras.graph, hasWeights: json.weightsManifest?.length > 0 };
+  });
 }
 
 /** Reads what `murmur export` has recorded about a model's data, or returns null. Throws FILE_INVALID. */

@@ -54,7 +54,7 @@ test('reads a model saved by TensorFlow.js, with its weights', async () => {
 test('reads only the architecture from each supported format', async () => {
   const { topology } = await read('model.json');
   for (const name of ['model.json', 'lost.json', 'layers.json', 'keras.json', 'twice.json']) {
-    expect(await readTopology(nodeDisk, join(folder, name))).toEqual(topology);
+    expect((await readTopology(nodeDisk, join(folder, name))).topology).toEqual(topology);
   }
   expect((await failureOf(read('layers.json'), 'FILE_INVALID')).message).toMatch(/lists no weights/);
 });
