@@ -92,6 +92,13 @@ test('a site can tell from its own labels that batch norm would fail', async () 
   };
   expect(await checkOf(paths[1]!, testPath)).not.toThrow();
   expect(await checkOf(paths[1]!)).not.toThrow();
-  expect(await checkOf(halfOfClasses(0), testPath)).toThrow('differ from those in data.testPath');
-  expect(await checkOf(halfOfClasses(0))).toThrow("lacks 4 of the run's 8 classes");
+  expect(await checkOf(halfOfClasses(0), testPath)).toThrow("lacks 4 of the run's 8 classes");
+  const [header, ...rows] = readFileSync(testPath, 'utf8').trim().split('\n');
+  const siteWith = (counts: number[]) => {
+    const kept = counts.flatMap((count, label) => Array(count).fill(rows.find((row) => row.endsWith(`${label}`))));
+    return runs.write(`imbalanced-${counts.length}.csv`, [header, ...kept].join('\n'));
+  };
+  // All sites may be this imbalanced, although the test set is not.
+  expect(await checkOf(siteWith([500, 10, 10, 10, 10, 10, 10, 10]), testPath)).not.toThrow();
+  expect(await checkOf(siteWith([500, 60, 8, 1]), testPath)).not.toThrow();
 });

@@ -1,7 +1,7 @@
 import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
 import { configError, type MurmurError } from '../../src/support/errors.ts';
 import type { Dataset } from '../data/dataset.ts';
-import { chanceSkew, excessSkew } from '../data/sampling/split-shards.ts';
+import { countsOf, excessSkew } from '../data/sampling/split-shards.ts';
 import { countsBySize, peerShard } from '../learner/peer-shard.ts';
 import { pathsOfShard } from '../learner/run-data.ts';
 import type { Manifest } from '../manifest.ts';
@@ -9,6 +9,8 @@ import { modelSpecOf } from '../models/model-spec.ts';
 
 /** Above this skew, the batches of a shard have other statistics than those with which the model is saved. */
 const MAX_BATCH_NORM_SKEW = 0.25;
+/** A site that has fewer samples of some class may lack other rare classes by chance. */
+const MIN_COMMON_SAMPLES = 10;
 
 /** What decides the labels of the shards. */
 export interface LabeledData extends Pick<Dataset, 'outputShape'> {
@@ -39,21 +41,17 @@ export function requireEvenBatchStatistics(manifest: Manifest, sources: readonly
 }
 
 /**
- * The same check for one site, which does not learn the labels of the others. The shared test set stands in for them.
- * Without one, the site can only tell which of the run's classes it lacks.
+ * The check for one site, which does not learn the labels of the others. They may all be as imbalanced as it is, whatever
+ * the test set holds, so only the classes that it lacks altogether count.
  */
-export function requireTypicalSite(manifest: Manifest, { train: { labels }, test, outputShape }: Dataset): void {
-  const { shards, testPath } = manifest.data;
-  if (shards !== 'own' || labels === null || !sharesBatchNorm(manifest)) return;
+export function requireTypicalSite(manifest: Manifest, { train: { labels }, outputShape }: Dataset): void {
+  if (manifest.data.shards !== 'own' || labels === null || !sharesBatchNorm(manifest)) return;
   const classes = outputShape.at(-1)!;
-  if (testPath !== undefined) {
-    const skew = excessSkew(labels, test.labels!, classes) - chanceSkew(test.count, classes);
-    if (skew > MAX_BATCH_NORM_SKEW) throw skewError("this site's classes differ from those in data.testPath");
-  } else {
-    const lacked = classes - new Set(labels).size;
-    const skew = lacked / classes - chanceSkew(labels.length, classes);
-    if (skew > MAX_BATCH_NORM_SKEW) throw skewError(`this site lacks ${lacked} of the run's ${classes} classes`);
-  }
+  const counts = countsOf(labels, classes);
+  if (counts.some((count) => count > 0 && count < MIN_COMMON_SAMPLES)) return;
+  const lacked = counts.filter((count) => count === 0).length;
+  if (lacked / classes > MAX_BATCH_NORM_SKEW)
+    throw skewError(`this site lacks ${lacked} of the run's ${classes} classes`);
 }
 
 function sharesBatchNorm({ peers, model }: Manifest): boolean {

@@ -76,11 +76,12 @@ export function excessSkew(labels: Int32Array, reference: Int32Array, classes: n
 }
 
 /** Returns about how far the labels of a random sample are from their distribution. */
-export function chanceSkew(samples: number, classes: number): number {
+function chanceSkew(samples: number, classes: number): number {
   return Math.sqrt(classes / (2 * Math.PI * samples));
 }
 
-function countsOf(labels: Int32Array, classes: number): Float64Array {
+/** Returns the number of samples of each class. */
+export function countsOf(labels: Int32Array, classes: number): Float64Array {
   const counts = new Float64Array(classes);
   // An indexed loop avoids an iterator, which costs 20 ms before Node has optimized it.
   for (let i = 0; i < labels.length; i++) counts[labels[i]!]!++;
