@@ -21,7 +21,10 @@ describe('a model of a table', () => {
     return { weight: 40 * label.length + 9 * random.normal(), ripe: random.normal(), color: `${label}-colored`, label };
   };
   const data = runs.table('fruit.csv', 600, fruit);
-  const others = runs.table('others.csv', 200, (random) => fruit(random, ['pear', 'melon']));
+  const others = runs.table('others.csv', 200, (random) => {
+    const row = fruit(random, ['pear', 'lime']);
+    return { ...row, label: row.label.replace('lime', 'melon') };
+  });
   // The columns are in another order, and the other classes and categories are missing.
   const limes = runs.table('limes.csv', 100, (random) => {
     const { label, color, ripe, weight } = fruit(random, ['lime']);

@@ -29,10 +29,14 @@ export function describeReference({ field }: Reference): string {
   return field === 'start' ? 'the model in start' : 'the shared file in data.testPath';
 }
 
-/** Returns the error for a site's values that do not fit the preprocessing of the shared test set. */
-export function misreadError(problem: string): MurmurError {
+/** Returns the error for values that do not fit the preprocessing which the scenario field `field` defines. */
+export function misreadError(problem: string, field: Reference['field'] = 'data.testPath'): MurmurError {
+  if (field === 'start') {
+    const hint = "use the saved model's units and spellings, leave such cells empty, or remove start";
+    return configError(field, `the saved model does not fit ${problem}`, hint);
+  }
   const hint = "use the shared file's units and spellings, or add samples with such values to that file";
-  return configError('data.testPath', `the shared file does not fit ${problem}`, hint);
+  return configError(field, `the shared file does not fit ${problem}`, hint);
 }
 
 /**

@@ -5,7 +5,7 @@ import type { Dataset, Split } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
 import { pixelDataset } from '../images/pixel-dataset.ts';
 import { unreadable } from '../read-file.ts';
-import { describeReference, misreadError, type Reference } from '../reference.ts';
+import { describeReference, type Reference } from '../reference.ts';
 import { firstRows, integersOf, rowsWhere } from '../sampling/row-numbers.ts';
 import type { Column } from './column.ts';
 import {
@@ -18,7 +18,7 @@ import {
 import { droppedColumns } from './dropped-columns.ts';
 import { holdsDurations, majorityFormat, unitOf } from './infer-format.ts';
 import { type FilePart, isCompared, readTrainAndTest } from './labeled-rows.ts';
-import { misreadValues } from './misread-values.ts';
+import { refuseMisreadValues } from './misread-values.ts';
 import { imageSide, pixelsOf } from './pixel-table.ts';
 import { hasCategories, holdsCodes, inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
 import { holdsSubjects, isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
@@ -108,10 +108,14 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
     if (!isResumed(fields)) {
       if (codes.length > 0) throw configError('data.columns', codes[0]!, CODES_HINT);
       requireNoLostColumns(train, reference.dataset.columns ?? []);
-      const misread = misreadValues(train, numeric === null ? input.columns : [...input.columns, numeric]);
-      if (misread !== null) throw misreadError(misread);
     }
     warnings.push(...codes.map((problem) => `${problem}; ${CODES_HINT}`));
+  }
+  // The shared test set is opened without a holdout or a reference to itself, and is not trained on.
+  const isTrainedOn = (context.holdsOut || reference?.dataset !== undefined) && !isCompared(context);
+  if (reference && isTrainedOn && !isResumed(fields)) {
+    refuseMisreadValues(train, input.columns, reference.hasSavedInputs ? 'start' : reference.field);
+    if (known && numeric) refuseMisreadValues(train, [numeric], reference.field);
   }
   const summary = targetSummary(train.column.name, target, numeric);
   return withDigest({
