@@ -58,7 +58,8 @@ class SchedulePace:
             self.is_active = True
             epochs = f"an epoch now has {self._own} batches instead of {self._whole}"
             plan = "whole epochs" if self._length == ENDLESS else f"{self._length} steps"
-            info(f"the scheduler plans {plan}, but {epochs}, so it is advanced faster")
+            hint = "if it counts this peer's own steps, create it after join"
+            info(f"the scheduler plans {plan}, but {epochs}, so it is advanced faster; {hint}")
         self._position += count - self._count
         target = self._position * self._whole // self._own
         if target < self._length or self.may_overrun:
