@@ -1,7 +1,11 @@
 """Fails the process if its work has not been saved, and there was no call that could raise the error."""
 
+import dis
 import os
 import sys
+import threading
+import traceback
+from collections.abc import Callable
 
 from .errors import MurmurationError
 
@@ -18,6 +22,16 @@ def record(subject: str, failure: MurmurationError) -> None:
 def forget(folder: str) -> None:
     """Call it when a later peer takes over the state folder."""
     _unsaved.pop(folder, None)
+
+
+def watch_script() -> Callable[[], bool]:
+    """Returns a function that tells whether the script has run to its end, and so is about to exit with 0.
+
+    An exit handler cannot see the status of `sys.exit`, which must be kept: a preempted job may depend on it.
+    """
+    top = sys._current_frames().get(threading.main_thread().ident or 0)
+    outermost = [frame for frame, _ in traceback.walk_stack(top)][-1:] if top else []
+    return lambda: any(dis.opname[each.f_code.co_code[each.f_lasti]].startswith("RETURN_") for each in outermost)
 
 
 def fail_if_unsaved() -> None:

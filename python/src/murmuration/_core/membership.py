@@ -29,6 +29,10 @@ from .weights import Site, Weights
 
 # A loop that checks `done` only once per epoch is still reminded, but one that checks it every few steps is not.
 STEPS_AFTER_DONE = 100
+UNFINISHED = (
+    "the script ended without swarm.finish(), so any model that it has saved is this peer's own replica; call "
+    "swarm.finish() before the last save, or swarm.leave() if the replica is enough"
+)
 
 
 class Summary(TypedDict):
@@ -97,6 +101,7 @@ class Membership:
         # The score of the best checkpoint of all peers, if they have offered any.
         self._best_loss: float | None = None
         self._ended = threading.Event()
+        self._has_script_returned = exit_status.watch_script()
         # Runs when the peer has left. The callbacks release their output folders with it.
         self._cleanup = contextlib.ExitStack()
         self._cleanup.callback(self._evaluation.release_signals)
@@ -268,8 +273,12 @@ class Membership:
 
     def _before_exit(self) -> None:
         """Runs if the script ends without an error while this peer is still a member."""
-        if self.peers > 1:
-            warn("the script ended without swarm.finish(), so its model was not made equal to those of the other peers")
+        if self.peers == 1 or self._summary is not None or not self._site.is_leader:
+            return
+        if self._syncs.data.steps > 0 and self._has_script_returned():
+            exit_status.record("join", MurmurationError("CONFIG_INVALID", f"join: {UNFINISHED}"))
+        else:
+            warn(UNFINISHED)
 
     def _warn(self, code: str, message: str) -> None:
         """Gives a warning that only the client can know about. Between syncs, the peer adds it to its events too."""
