@@ -7,7 +7,7 @@ import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import { MAX_SCORE_NAME_LENGTH, MAX_SCORES } from '../../protocols/evaluation/messages.ts';
 import { MAX_DATA_SETS } from '../../protocols/status/data-ledger.ts';
-import { dataFieldsSchema, MAX_DATA_FIELDS } from '../../protocols/status/messages.ts';
+import { dataFieldsSchema, FRAMEWORKS, MAX_DATA_FIELDS } from '../../protocols/status/messages.ts';
 import { MAX_RUN_NAME_LENGTH, MAX_TENSORS } from '../../protocols/tensors/messages.ts';
 import { check } from '../../src/config/check.ts';
 import type { IntegerGrid } from '../../src/formats/mur/named/header.ts';
@@ -183,6 +183,7 @@ export const requestSchema = z.discriminatedUnion('op', [
   z.strictObject({ op: z.literal('warn'), code: z.string().regex(/^[A-Z_]{1,64}$/), message: z.string() }),
   z.strictObject({
     op: z.literal('data'),
+    framework: z.enum(FRAMEWORKS),
     samples: count,
     fields: dataFieldsSchema,
     names: z.array(z.string().max(128)).max(MAX_DATA_FIELDS),

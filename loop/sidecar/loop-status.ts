@@ -49,7 +49,7 @@ export class LoopStatusBoard {
       schedule: schedule?.terms ?? null,
       idle: schedule?.stalls.idle,
       loadPhase: this.loadPhase,
-      data: data && { samples: data.samples, fields: data.fields },
+      data: data && { framework: data.framework, samples: data.samples, fields: data.fields },
     };
   }
 

@@ -64,8 +64,12 @@ export interface IdleSteps {
 
 export const MAX_DATA_FIELDS = 6;
 
+export const FRAMEWORKS = ['torch', 'jax', 'mlx', 'keras'] as const;
+
 /** A summary of the data set that a loop splits among the peers, which all of them must have. */
 export interface DataSketch {
+  /** Each framework holds the same data in its own form, so only sketches of one framework can be compared. */
+  readonly framework: (typeof FRAMEWORKS)[number];
   readonly samples: number;
   /** Two random projections of each field of some samples, or null for a field with random augmentation. */
   readonly fields: readonly (readonly [number, number] | null)[];
@@ -163,12 +167,12 @@ const scheduleField = z
   .transform(([maxSteps, peers, firstStep, batchSize]): ScheduleTerms => ({ maxSteps, peers, firstStep, batchSize }));
 // The pairs are flattened, because a message cannot nest its lists any deeper.
 const dataField = z
-  .tuple([countField], z.int32().nullable())
-  .transform(([samples, ...values]) => {
+  .tuple([z.int(), countField], z.int32().nullable())
+  .transform(([index, samples, ...values]) => {
     const pairs = Array.from({ length: Math.ceil(values.length / 2) }, (_, at) => values.slice(2 * at, 2 * at + 2));
-    return { samples, fields: pairs.map((pair) => (pair[0] === null ? null : pair)) };
+    return { framework: FRAMEWORKS[index], samples, fields: pairs.map((pair) => (pair[0] === null ? null : pair)) };
   })
-  .pipe(z.object({ samples: z.number(), fields: dataFieldsSchema }));
+  .pipe(z.object({ framework: z.enum(FRAMEWORKS), samples: z.number(), fields: dataFieldsSchema }));
 const loopField = z
   .tuple([
     z.int().min(0).max(1),
@@ -301,7 +305,9 @@ function encodeLoop(loop: LoopStatus): unknown[] {
   const optional = [
     final?.best ? [final.best.loss, final.best.sites] : null,
     idle ? [idle.earlier, idle.since] : null,
-    data ? [data.samples, ...data.fields.flatMap((pair) => pair ?? [null, null])] : null,
+    data
+      ? [FRAMEWORKS.indexOf(data.framework), data.samples, ...data.fields.flatMap((pair) => pair ?? [null, null])]
+      : null,
   ];
   return [
     Number(isDone),

@@ -10,6 +10,7 @@ export interface SplitData extends DataSketch {
 
 /** Returns how another peer's data differs, or null if it seems to be the same. Random fields are not compared. */
 export function differenceOf(own: SplitData, theirs: DataSketch): string | null {
+  if (own.framework !== theirs.framework) return null;
   if (own.samples !== theirs.samples) return `it has ${theirs.samples} samples, and this peer has ${own.samples}`;
   const names = own.names.filter((_, field) => {
     const [ours, other] = [own.fields[field], theirs.fields[field]];

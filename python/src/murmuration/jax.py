@@ -156,6 +156,7 @@ class Swarm[Params](ArraySwarm):
 class _Tree:
     """Implements `Model`."""
 
+    framework = "jax"
     sync_hint = "go on with swarm.params after join, and with the result of swarm.step(params)"
 
     def __init__(self, params: Any, is_linear: bool, frozen: Sequence[str], buffers: Sequence[str]) -> None:

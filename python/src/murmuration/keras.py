@@ -71,6 +71,7 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         self._first_batch = self._accumulated = self._epoch = self._finished_fits = 0
         self._remaining_batches = math.inf
         self._validation: PooledValidation | None = None
+        self._checkpoints: list[Any] = []
         self._own_schedule: OptimizerSchedule | None = None
 
     def on_train_begin(self, logs: Any = None) -> None:
@@ -117,12 +118,16 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
     def on_train_end(self, logs: Any = None) -> None:
         if self.swarm is None:
             return
+        has_saved_replica = self.summary is None and self.swarm._keep_best is None and self.swarm.peers > 1
         if self.summary is None and self.model.stop_training and self._remaining_batches > 0:
             self.swarm.stop()
         self.summary = self.swarm.finish()
         if self._validation is not None:
             self._validation.keep_final_weights()
         self._hook.update()
+        # Early stopping decides only after the validation, when the epoch's checkpoint may have been written.
+        for each in self._checkpoints if has_saved_replica else ():
+            each.on_epoch_end(self._epoch, logs)
 
     def _finish_after_last_epoch(self, *_: object) -> None:
         """With data of unknown length, only the validation or the end of the epoch shows that training is over."""
@@ -157,6 +162,11 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
             self._validation = None if keep_best is None else PooledValidation(swarm, self.model, fit.callbacks)
             fit.prepend(self._validation or first)
             fit.leave_on_exception(swarm)
+            self._checkpoints = [
+                each
+                for each in fit.callbacks
+                if isinstance(each, keras.callbacks.ModelCheckpoint) and not each.save_best_only
+            ]
         missed = max(0, swarm.steps - options["step"]) * self._accumulation
         is_shared = options.get("max_steps") is not None
         is_planned = per_epoch is not None and not is_shared
@@ -172,6 +182,7 @@ class SwarmCallback(keras.callbacks.Callback):  # type: ignore[misc]
         if fit is not None and self._split is not False and batches.holds_arrays(fit.epoch_iterator):
             source = fit.epoch_iterator
             swarm._record_data(source, batches.sample_count(source), lambda: batches.sketch_of(source))
+            swarm._compare_data(batches.sample_count(source), lambda: batches.sketch_of(source))
         if swarm.peers > 1 and self._split is not False:
             self._deal(swarm, fit and fit.epoch_iterator)
         if fit is not None and missed > 0 and self._split is not False:

@@ -117,6 +117,7 @@ class Swarm(ArraySwarm):
 class _Module:
     """Implements `Model`."""
 
+    framework = "mlx"
     sync_hint = "keep no other copy of the weights, and pass model.state as the inputs and outputs of mx.compile"
 
     def __init__(self, model: nn.Module, optimizer: optimizers.Optimizer | None, ema: nn.Module | None) -> None:

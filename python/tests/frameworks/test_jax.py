@@ -309,3 +309,13 @@ def test_the_released_optimizer_state_is_restored_and_its_counts_move_to_the_wei
     (first, _), _ = adam_run(tmp_path, 0)
     assert first.count == first.inner_state[0].count == 8
     assert first.inner_state[0].nu["w"].tolist() == pytest.approx([0.0048] * 3, abs=1e-4)
+
+
+def test_peers_refuse_rows_in_another_order():
+    def loop(place, rows):
+        swarm = murmuration.jax.join({"w": jnp.ones(4)}, **place)
+        with pytest.raises(murmuration.MurmurationError, match="the difference is in array 1;"), swarm:
+            for row in swarm.split(rows):
+                swarm.step(pull(swarm.params, row))
+
+    in_threads(loop, places(2), [np.arange(32.0), np.arange(32.0)[::-1]])

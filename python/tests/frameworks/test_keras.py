@@ -30,11 +30,12 @@ def test_names_do_not_depend_on_the_models_that_a_process_has_built_before():
     assert {"sequential/block_3/kernel", "sequential/dense/kernel", "sequential/dense_1/bias"} < set(first)
 
 
-def test_early_stopping_ends_all_peers_with_equal_weights_and_statistics():
+def test_early_stopping_ends_all_peers_with_equal_weights_and_statistics(tmp_path):
     import keras
 
     models, callbacks = [build(), build()], [murmuration.keras.SwarmCallback(**each) for each in places(2)]
-    stoppers = [[keras.callbacks.EarlyStopping("loss", min_delta=10, patience=2)], []]
+    checkpoint = keras.callbacks.ModelCheckpoint(tmp_path / "{epoch}.weights.h5", save_weights_only=True)
+    stoppers = [[checkpoint, keras.callbacks.EarlyStopping("loss", min_delta=10, patience=2)], []]
 
     def fit(model, callback, others):
         return len(model.fit(X, X, epochs=10_000, verbose=0, callbacks=[callback, *others]).epoch)
@@ -42,6 +43,16 @@ def test_early_stopping_ends_all_peers_with_equal_weights_and_statistics():
     assert in_threads(fit, models, callbacks, stoppers)[0] == 3
     assert_agree([each.summary for each in callbacks])
     assert all(map(np.array_equal, *(each.get_weights() for each in models)))
+    models[0].load_weights(tmp_path / "3.weights.h5")
+    assert all(map(np.array_equal, *(each.get_weights() for each in models)))
+
+
+def test_peers_refuse_arrays_that_differ():
+    def fit(model, place, labels):
+        with pytest.raises(murmuration.MurmurationError, match="the difference is in array 2;"):
+            model.fit(X, labels, verbose=0, callbacks=[murmuration.keras.SwarmCallback(**place)])
+
+    in_threads(fit, [build(), build()], places(2), [X, -X])
 
 
 @pytest.mark.parametrize(("accumulation", "per_execution", "steps"), [(None, 1, 14), (2, 1, 7), (None, 3, 14)])

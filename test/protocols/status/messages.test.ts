@@ -48,7 +48,7 @@ describe('a status message', () => {
   test.each(['loaded', 'ready'] as const)("round-trips the sketch of a loop's data, and the phase %s", (loadPhase) => {
     const fields = [[-1000, 7] as const, null, [0, 0] as const];
     const nothing = { sketch: null, final: null, stepSize: null, batchSize: null, schedule: null };
-    const loop = { ...nothing, isDone: false, data: { samples: 64, fields }, loadPhase };
+    const loop = { ...nothing, isDone: false, data: { framework: 'mlx' as const, samples: 64, fields }, loadPhase };
     expect(decodeStatus(encodeStatus({ ...statusOf('a'), loop }), 'a').loop).toEqual(loop);
   });
 

@@ -82,6 +82,8 @@ class LoopArrays(Protocol):
 
 
 class Model(Protocol):
+    framework: str
+    """One of the `FRAMEWORKS` in protocols/status/messages.ts."""
     is_linear: bool
     """Whether the optimizer's steps are proportional to the gradient."""
     sync_hint: str

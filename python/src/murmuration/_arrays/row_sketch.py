@@ -1,4 +1,4 @@
-"""Summarizes a few rows of arrays, so that a checkpoint is not resumed on other data of the same length."""
+"""Summarizes a few rows of arrays, to compare them with those of the other peers, and of a resumed run."""
 
 import itertools
 import re

@@ -2,10 +2,12 @@
 
 import contextlib
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from typing import Any
 
 from .._core.arguments import options_of, require_known
+from .._core.data_record import Sketch
+from .._core.interrupts import deferred_interrupt
 from .._core.loss_probe import LossProbe
 from .._core.membership import Membership
 from .._core.seeds import own_seed, seed_python
@@ -17,6 +19,9 @@ from .layout import Layout
 from .row_sketch import sketch_of_rows
 from .split import split
 from .weights import ArrayWeights
+
+# As in protocols/status/messages.ts.
+MAX_DATA_FIELDS = 6
 
 
 class SingleProcess:
@@ -34,6 +39,8 @@ class SingleProcess:
 
 class ArraySwarm(Membership):
     """A training loop's membership in a swarm. Leaving its `with` block calls `finish`, or `leave` on an exception."""
+
+    _has_compared_data = False
 
     def __init__(
         self,
@@ -82,6 +89,8 @@ class ArraySwarm(Membership):
         share = self._splitter.split(data, more, seed)
         arrays = [data, *more] if isinstance(share, tuple) else [data]
         self._record_data(data, sample_count(data), lambda: sketch_of_rows(arrays))
+        if isinstance(data, Sized) and hasattr(data, "__getitem__"):
+            self._compare_data(len(data), lambda: sketch_of_rows(arrays))
         return share
 
     def save(self, path: str | os.PathLike[str]) -> None:
@@ -89,6 +98,17 @@ class ArraySwarm(Membership):
         tensors = model_file.tensors_of(self._backend, self._model, self._layout)
         model_file.save(tensors, path, self._summary["fingerprint"] if self._summary else "", self._grids)
         self._after_saving(path)
+
+    def _compare_data(self, samples: int, sketch: Callable[[], Sketch]) -> None:
+        """Lets the peers check that the first data that they split is the same."""
+        peer = self._syncs.peer
+        if self._has_compared_data or samples == 0 or self.peers == 1 or peer is None or self._ended.is_set():
+            return
+        self._has_compared_data = True
+        # The labels come last.
+        fields = {key: values[-MAX_DATA_FIELDS:] for key, values in sketch().items()}
+        with deferred_interrupt(), self._requesting():
+            peer.stream.post("data", framework=self._model.framework, samples=samples, **fields)
 
     def _step(self, steps: int = 1) -> None:
         with self._requesting():

@@ -41,6 +41,7 @@ def require_single_process(model: Any) -> None:
 class Variables:
     """Implements `Model`."""
 
+    framework = "keras"
     sync_hint = "let no other callback restore the weights after each step"
 
     def __init__(self, model: Any, samples: int = 0) -> None:

@@ -243,7 +243,7 @@ class Swarm(Membership):
         @deferred_interrupt()
         def post(sketch: dict[str, Any]) -> None:
             with self._requesting():
-                peer.stream.post("data", **sketch)
+                peer.stream.post("data", framework="torch", **sketch)
 
         self._data_check = DataCheck(data, share, head, post)
 

@@ -19,6 +19,7 @@ function outcomeOf(loop: SimulatedLoop, action: Promise<unknown>): Promise<strin
 }
 
 const labels = (first: number): SplitData => ({
+  framework: 'torch',
   samples: 100,
   names: ['the labels'],
   fields: [[first, 0]],
@@ -53,6 +54,13 @@ scenario('a late peer with other labels fails alone', async (world) => {
   await loop!.train(5);
   await late.sidecar.leave('of an error');
   expect((await loop!.finish(5)).isComplete).toBe(true);
+});
+
+scenario('data is not compared between frameworks', async (world) => {
+  const [first, second] = await world.joinAll(2);
+  first!.sidecar.status.mistakes.setData(labels(0));
+  await world.pass(5_000);
+  expect(() => second!.sidecar.status.mistakes.setData({ ...labels(500), framework: 'jax' })).not.toThrow();
 });
 
 scenario('a peer that waits in finish fails too if the data of a slower one differs', async (world) => {
