@@ -13,7 +13,7 @@ const TOLERANCE = 1e-5;
 export class DataRecord {
   /** Whether there is something new to store. */
   hasChanged = false;
-  /** A sketch by length. It is empty unless an array of that length came first, and no other followed. */
+  /** A sketch by length. It is empty unless an array of that length came first, and all that followed were like it. */
   readonly #sketches = new Map<number, Float32Array>();
   #isFirst = true;
 
@@ -37,7 +37,7 @@ export class DataRecord {
    */
   add(items: ArrayLike<unknown>, isChecked: boolean): string | null {
     const saved = this.#sketches.get(items.length);
-    const sketch = this.#isFirst ? stableSketchOf(items) : new Float32Array(0);
+    const sketch = this.#isFirst || saved?.length ? stableSketchOf(items) : new Float32Array(0);
     if (this.#isFirst && isChecked && this.#sketches.size > 0) {
       if (saved === undefined) {
         const [length] = this.#sketches.keys();
@@ -45,9 +45,11 @@ export class DataRecord {
       }
       if (saved.length > 0 && sketch.length > 0 && !isClose(saved, sketch)) return 'its items or their order differ';
     }
+    const startsAnew = saved === undefined || (this.#isFirst && !isChecked);
+    const kept = startsAnew || isClose(saved, sketch) ? sketch : new Float32Array(0);
     this.#isFirst = false;
-    this.#sketches.set(items.length, sketch);
-    this.hasChanged ||= saved === undefined || !isClose(saved, sketch);
+    this.#sketches.set(items.length, kept);
+    this.hasChanged ||= saved === undefined || !isClose(saved, kept);
     return null;
   }
 }

@@ -108,3 +108,19 @@ test('the record compares the contents of items, apart from random and incidenta
   expect(await differenceOf(rows(1), rows(1, 'dog'))).toContain('differ');
   expect(await differenceOf(items, items.slice(1))).toContain('50 items');
 });
+
+test('the record compares copies of one array, but not data that is new in each epoch', async () => {
+  const differenceAfter = async (...processes: number[][]) => {
+    let [record, difference] = [new DataRecord(), null as string | null];
+    for (const epochs of processes) {
+      const { tensors } = record;
+      record = new DataRecord();
+      await record.restore(tensors);
+      for (const item of epochs) difference ??= record.add([item], true);
+    }
+    return difference;
+  };
+  expect(await differenceAfter([1, 1], [1, 1])).toBeNull();
+  expect(await differenceAfter([1, 1], [2])).toContain('differ');
+  expect(await differenceAfter([1, 2, 2], [3], [4])).toBeNull();
+});
