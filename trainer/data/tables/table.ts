@@ -23,6 +23,7 @@ import { imageSide, pixelsOf } from './pixel-table.ts';
 import { hasCategories, holdsCodes, inputSummary, type PreparedColumns, prepareColumns } from './prepare-columns.ts';
 import { holdsSubjects, isKey, isNamedIndex, isSubjectKey } from './row-index.ts';
 import { lossesOf, requireAllClasses } from './row-losses.ts';
+import { refuseShrunkenValues } from './shrunken-values.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
 import { tableFiles } from './table-files.ts';
 import type { NumberColumn, TablePreparation } from './table-preparation.ts';
@@ -116,6 +117,7 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   if (reference && isTrainedOn && !isResumed(fields)) {
     refuseMisreadValues(train, input.columns, reference.hasSavedInputs ? 'start' : reference.field);
     if (known && numeric) refuseMisreadValues(train, [numeric], reference.field);
+    if (reference.dataset && !reference.hasSavedInputs) refuseShrunkenValues(train, input, reference.dataset.test);
   }
   const summary = targetSummary(train.column.name, target, numeric);
   return withDigest({

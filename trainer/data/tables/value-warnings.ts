@@ -183,7 +183,7 @@ function rangeProblem(
   }
   const limit = maxDeviations === undefined ? MIN_CLIP_DEVIATIONS : rangeLimit(maxDeviations, MIN_OUTLIER_DEVIATIONS);
   const outliers = beyond(limit);
-  if (outliers > 0) return describe(outliers, distant(limit), 'correct such cells, or leave them empty');
+  if (outliers > 0) return describe(outliers, distant(limit), 'no change is needed if such values are real');
   const factor = unit === 'date' ? null : unitFactor(prepared, values, unit === 'percent' && prepared.unit !== unit);
   if (factor === null) return null;
   const ratio = Number(Math.max(factor, 1 / factor).toPrecision(2));

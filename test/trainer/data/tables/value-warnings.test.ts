@@ -38,8 +38,8 @@ const at =
     index === line - 2 ? cells : {};
 const greatest = (dataset: Dataset) => Math.max(...samplesOf(dataset, dataset.train).flat().map(Math.abs));
 
-function openPrivate(own: string): Promise<Dataset> {
-  const disk = memoryDisk({ 'own.csv': own, 'common.csv': common });
+function openPrivate(own: string, shared = common): Promise<Dataset> {
+  const disk = memoryDisk({ 'own.csv': own, 'common.csv': shared });
   const paths = { path: '/data/own.csv', testPath: '/data/common.csv' };
   return loadDataset({ kind: 'table', train: null, test: null, shards: 'own', ...paths }, 1, { disk, cacheFolder: '' });
 }
@@ -112,6 +112,15 @@ describe.each<[string, (text: string) => Promise<readonly string[] | undefined>]
 test('a private table of the same distribution is neither refused nor warned about', async () => {
   for (let seed = 2; seed < 8; seed++)
     expect((await openPrivate(patients(seed, 3 * seed * seed))).warnings).toEqual([]);
+});
+
+test('a private column in thousands is refused, unless it is constant or the shared file has such values', async () => {
+  const thousands: Change = ({ income }) => ({ income: Number(income) / 1000 });
+  const own = patients(2, 100, thousands);
+  await expect(openPrivate(own)).rejects.toThrow(/"income": its values are over 100 times smaller/);
+  const mixed = patients(1, 400, (row, index) => (index % 10 === 0 ? thousands(row, index) : {}));
+  await expect(openPrivate(own, mixed)).resolves.toBeDefined();
+  await expect(openPrivate(patients(2, 100, () => ({ income: 0 })))).resolves.toBeDefined();
 });
 
 describe('extreme values', () => {
