@@ -8,7 +8,7 @@ import { withPlainWeights } from '../trainer/formats/interchange/plain-weights.t
 import { textMetadata, usageMetadata } from '../trainer/formats/interchange/usage-metadata.ts';
 import { layersModelJson, WEIGHTS_FILE } from '../trainer/formats/interchange/write-layers-model.ts';
 import { type Container, parametersOf } from '../trainer/formats/mur/container.ts';
-import { usageOf } from '../trainer/inference/usage-of.ts';
+import { usageOf } from '../trainer/formats/mur/usage-of.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import { modelSpecOf } from '../trainer/models/model-spec.ts';
 import { exportNamed, unsupported } from './export-named.ts';

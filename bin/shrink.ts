@@ -7,7 +7,7 @@ import { requireReplaceable } from '../src/system/save-files.ts';
 import { budgetSearches, budgetSearchOf } from '../trainer/compression/budgets/budget-searches.ts';
 import { loadTestSet } from '../trainer/data/load.ts';
 import { encodeContainer } from '../trainer/formats/mur/encode-container.ts';
-import { referenceOf } from '../trainer/inference/usage-of.ts';
+import { referenceOf } from '../trainer/formats/mur/usage-of.ts';
 import { openContainer } from '../trainer/machine/container-file.ts';
 import { parseLoss, type TestSetFlags, takesTestSet } from './flags.ts';
 import { printNotice } from './output.ts';

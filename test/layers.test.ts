@@ -26,6 +26,26 @@ const peerLayers = [
 ];
 /** And inside `runner/`. */
 const runnerLayers = ['events', 'local', 'keys', 'results', 'simulator', 'compare', 'launch', 'ssh', 'scheduler'];
+/** And inside `trainer/`. */
+const trainerLayers = [
+  'manifest.ts',
+  'upgrade-manifest.ts',
+  'optimizers',
+  'models',
+  'tasks',
+  'data',
+  'compute',
+  'formats',
+  'machine',
+  'compression',
+  'inference',
+  'learner',
+  'resolver',
+  'results',
+  'simulator',
+  'run',
+  'compare',
+];
 /** And inside `loop/`. */
 const loopLayers = ['sidecar', 'process', 'client', 'script', 'results', 'distributed', 'simulator', 'run', 'compare'];
 
@@ -120,6 +140,7 @@ describe('layers', () => {
   test.each([
     ['peer/', peerLayers],
     ['runner/', runnerLayers],
+    ['trainer/', trainerLayers],
     ['loop/', loopLayers],
   ])('inside %s import one way', (folder, order) => {
     const rank = (path: string) => order.indexOf(path.split('/')[1]!);

@@ -12,7 +12,6 @@ import { type Checked, check } from '../src/config/check.ts';
 import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from '../src/config/swarm-config.ts';
 import type { MethodCode } from '../src/methods/method-code.ts';
 import { configError } from '../src/support/errors.ts';
-import { columnTypesSchema } from './data/tables/column-types.ts';
 
 /** Distillation runs without interruption while the other peers wait for the result, so its length is limited. */
 export const MAX_DISTILLATION_STEPS = 100_000;
@@ -41,7 +40,9 @@ const dataOptions = {
   /** The table column to predict. */
   target: z.string().min(1).max(200).optional(),
   /** Column types by column name. These override the inferred types. */
-  columns: columnTypesSchema.optional(),
+  columns: z
+    .record(z.string().min(1).max(1000), z.enum(['number', 'category', 'case-sensitive-category', 'drop']))
+    .optional(),
   /** Context length of a text model, in tokens. */
   context: z.int().min(1).max(4096).optional(),
   /** `characters`, `bytes`, or the path of a `tokenizer.json`. */

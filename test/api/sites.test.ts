@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { requireTypicalSite } from '../../trainer/learner/batch-norm.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
-import { requireTypicalSite } from '../../trainer/resolver/batch-norm.ts';
 import { openAt } from '../../trainer/resolver/data.ts';
 import { pinnedManifest } from '../support/manifest.ts';
 import { api, ScenarioRuns } from './scenario-runs.ts';

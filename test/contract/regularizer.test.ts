@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { penalize, regularizers } from '../../trainer/compression/regularizers.ts';
+import { penalize, regularizers } from '../../trainer/optimizers/regularizers.ts';
 import { layoutOf } from '../support/layouts.ts';
 
 const layout = layoutOf([

@@ -7,7 +7,7 @@ import { sum } from '../../runner/results/report/over-peers.ts';
 import { hostMemory } from '../../src/system/host-memory.ts';
 import { startWorker, ThreadCalls } from '../../src/system/thread-calls.ts';
 import { isGpu } from '../compute/compute.ts';
-import { hostBytesOf } from '../machine/memory-needs.ts';
+import { hostBytesOf } from '../compute/memory-needs.ts';
 import type { PreparedRun } from '../run/prepared-run.ts';
 import { dataPathsOf } from '../run/stored-run.ts';
 import type { Cell, MeasuredRun } from './measured-run.ts';

@@ -1,10 +1,10 @@
 import Papa from 'papaparse';
 import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
+import { usageOf } from '../formats/mur/usage-of.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { labelProbability, type PredictedRow, topClass } from './prediction.ts';
-import { usageOf } from './usage-of.ts';
 
 /** Matches text that a spreadsheet would run as a formula. Negative numbers do not match. */
 const FORMULA = /^(?!-(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$)([\t\r]|\s*[=+\-@＝＋－＠])/i;

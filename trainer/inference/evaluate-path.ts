@@ -9,11 +9,11 @@ import { unreadable } from '../data/read-file.ts';
 import { openRecords } from '../data/records/open-records.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import type { Usage } from '../formats/mur/usage.ts';
+import { referenceOf } from '../formats/mur/usage-of.ts';
 import type { TaskName } from '../tasks/task.ts';
 import { predict } from './predict.ts';
 import type { SavedModel } from './saved-model.ts';
 import { scoreTestSet } from './score-test-set.ts';
-import { referenceOf } from './usage-of.ts';
 
 /** A model's metrics on a test set, as `murmur evaluate --json` prints them. */
 export interface Evaluation extends Scores {

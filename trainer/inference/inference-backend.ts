@@ -3,7 +3,7 @@ import { selectBackend, type Trial } from '../compute/backend-selection.ts';
 import { chooseBackend } from '../compute/backends.ts';
 import { computesInThreads } from '../compute/compute.ts';
 import { isInstalled } from '../compute/installed-backends.ts';
-import { requireDeviceMemory } from '../machine/memory-needs.ts';
+import { requireDeviceMemory } from '../compute/memory-needs.ts';
 import { probeBackend, tensorflowFolder } from '../machine/tensorflow-home.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 

@@ -1,11 +1,11 @@
 import type { BackendName } from '../../src/config/backends.ts';
 import type { Container } from '../formats/mur/container.ts';
 import type { Usage } from '../formats/mur/usage.ts';
+import { usageOf } from '../formats/mur/usage-of.ts';
 import { setTensorFlowEnvironment } from '../machine/tensorflow-home.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import type { BackendOptions } from './inference-backend.ts';
 import type { Predictor } from './predictor.ts';
-import { usageOf } from './usage-of.ts';
 
 /** The contents of a model file. Its weights are prepared on first use, and then replace the stored ones. */
 export class SavedModel {

@@ -8,11 +8,11 @@ import { lookUpRegistered } from '../../src/support/registered.ts';
 import { budgetOf } from '../compression/model/budget.ts';
 import { fileGoal } from '../compression/model/file-goal.ts';
 import { prunerOf } from '../compression/pruners/pruners.ts';
-import { regularizerOf } from '../compression/regularizers.ts';
 import { requireKnownOptions } from '../data/data-sources.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
+import { regularizerOf } from '../optimizers/regularizers.ts';
 import { tasks } from '../tasks/tasks.ts';
 
 /** Throws CONFIG_INVALID if a manifest or scenario names an unknown task, optimizer, strategy or compression method. */

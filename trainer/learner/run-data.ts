@@ -1,6 +1,6 @@
 import type { DataSpec } from '../data/data-source.ts';
 import type { Container } from '../formats/mur/container.ts';
-import { referenceOf } from '../inference/usage-of.ts';
+import { referenceOf } from '../formats/mur/usage-of.ts';
 import type { Manifest } from '../manifest.ts';
 
 /**

@@ -6,13 +6,13 @@ import {
   trainableLayout,
   usesBatchStatistics,
 } from '../../src/config/variable-layout.ts';
-import type { Regularizer } from '../compression/regularizers.ts';
 import type { Compute, LayerInputs } from '../compute/compute.ts';
 import { DeviceModel } from '../compute/device/device-model.ts';
 import type { Minibatch } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
+import type { Regularizer } from '../optimizers/regularizers.ts';
 import { trainableValues } from './start-values.ts';
 
 /** Number of calibration samples used to record layer inputs. */

@@ -1,6 +1,5 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
 import { configError } from '../../src/support/errors.ts';
-import type { Dataset } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf, type Topology, type TopologyLayer } from './model-spec.ts';
 import { type Network, network } from './network.ts';
@@ -10,7 +9,7 @@ import { transformer } from './transformer.ts';
 import { refuseRegularizers } from './weight-options.ts';
 
 /** The input and output shapes that a model must match. */
-export type DataShapes = Pick<Dataset, 'sampleShape' | 'outputShape'>;
+export type DataShapes = Readonly<Record<'sampleShape' | 'outputShape', readonly number[]>>;
 
 /** A built-in model: its default data shapes, and a function that builds it for given shapes. */
 interface ZooModel {

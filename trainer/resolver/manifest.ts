@@ -8,13 +8,13 @@ import { modelAtFault, requireMatchingShapes } from '../data/check-sample-shape.
 import { lossMessages } from '../data/data-loss.ts';
 import { taskForData } from '../data/task-for-data.ts';
 import { readContainer } from '../formats/mur/read-container.ts';
+import { type LabeledData, requireEvenBatchStatistics } from '../learner/batch-norm.ts';
 import { requirePrunable } from '../learner/check-manifest.ts';
 import { usageOfData } from '../learner/model-file.ts';
 import { peerShard } from '../learner/peer-shard.ts';
 import { runDataOf } from '../learner/run-data.ts';
 import { requireReachableSizes } from '../learner/size-goal.ts';
 import { checkManifest, MANIFEST_VERSION, type Manifest, UNCOMPRESSED } from '../manifest.ts';
-import { type LabeledData, requireEvenBatchStatistics } from './batch-norm.ts';
 import { withMethodCode } from './bundle-methods.ts';
 import { dataSpecOf, dependsOnSeed, openAt, privateDataPaths } from './data.ts';
 import type { Scenario } from './define-scenario.ts';

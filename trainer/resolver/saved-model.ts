@@ -6,7 +6,7 @@ import type { Reference } from '../data/reference.ts';
 import { modelFormatOf } from '../formats/interchange/model-formats.ts';
 import { readSafetensorsUsage } from '../formats/interchange/read-safetensors.ts';
 import type { Container } from '../formats/mur/container.ts';
-import { referenceOf } from '../inference/usage-of.ts';
+import { referenceOf } from '../formats/mur/usage-of.ts';
 import { openContainer } from '../machine/container-file.ts';
 import { zooNames } from '../models/zoo.ts';
 import { readCheckpointUsage } from './checkpoint-start.ts';

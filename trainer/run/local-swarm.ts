@@ -21,6 +21,7 @@ import { formatList } from '../../src/support/format.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { swarmConfigOf } from '../learner/swarm-config-of.ts';
 import type { Manifest } from '../manifest.ts';
+import type { SwarmEnding } from '../results/swarm-ending.ts';
 import { GivenUpPeers } from './given-up-peers.ts';
 import { releaseModelFolder, reserveModelFolder } from './model-output.ts';
 import { RunDeadline } from './run-deadline.ts';
@@ -35,15 +36,6 @@ const STRAGGLER_MS = 10_000;
 /** How long after the latest exit the peers that the others have given up may still show a sign of life. */
 const FROZEN_MS = 5_000;
 const LOOPBACK = '127.0.0.1';
-
-/** How a run ended. */
-export type SwarmEnding =
-  /** All surviving peers finished. */
-  | { readonly kind: 'finished' }
-  /** Some peers were stopped because they were frozen, or because the grace period expired. */
-  | { readonly kind: 'overdue'; readonly unfinished: readonly number[] }
-  | { readonly kind: 'interrupted' }
-  | { readonly kind: 'failed'; readonly error: MurmurError };
 
 export interface SwarmComponents {
   /** Called with every event. */

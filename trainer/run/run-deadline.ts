@@ -4,12 +4,9 @@ import { StallWatch } from '../../runner/events/stall-watch.ts';
 import type { MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Manifest } from '../manifest.ts';
+import { GRACE_MS } from '../results/swarm-ending.ts';
 
-/**
- * How long to wait for the remaining peers once the run is over, counted from the last sign of progress. It grows with
- * the number of peers, because they all drain and evaluate at the same time.
- */
-export const GRACE_MS = 90_000;
+/** The grace period grows with the number of peers, because they all drain and evaluate at the same time. */
 const GRACE_MS_PER_PEER = 4_000;
 /**
  * The grace period also includes this many evaluations of the whole test set by the slowest peer. Each peer evaluates

@@ -26,11 +26,11 @@ import { type MemoryUse, memoryOfProcess } from '../../src/system/process-memory
 import { arePeersStarting, isSupervised } from '../../src/system/supervision.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { yieldWhenDue } from '../../src/system/yield-when-due.ts';
+import { requireHostMemory } from '../compute/memory-needs.ts';
 import { readTrainableStart } from '../learner/start-values.ts';
 import { swarmConfigOf } from '../learner/swarm-config-of.ts';
 import { LearnerThreads } from '../learner/threads/learner-threads.ts';
 import { whileOpening } from '../machine/large-data.ts';
-import { requireHostMemory } from '../machine/memory-needs.ts';
 import { tensorflowFolder } from '../machine/tensorflow-home.ts';
 import type { Manifest } from '../manifest.ts';
 import { upgradeSavedRun } from '../upgrade-manifest.ts';

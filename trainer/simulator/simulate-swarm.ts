@@ -13,8 +13,7 @@ import type { RunWarningCode } from '../../src/support/warnings.ts';
 import type { VirtualClock } from '../../src/system/virtual-clock.ts';
 import { swarmConfigOf } from '../learner/swarm-config-of.ts';
 import type { Manifest } from '../manifest.ts';
-import type { SwarmEnding } from '../run/local-swarm.ts';
-import { GRACE_MS } from '../run/run-deadline.ts';
+import { GRACE_MS, type SwarmEnding } from '../results/swarm-ending.ts';
 import { loadTrainers, measureRealStep } from './remote-trainers.ts';
 import type { TrainerThreadPool } from './thread-pool.ts';
 

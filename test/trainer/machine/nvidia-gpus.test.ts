@@ -4,7 +4,7 @@ import { delimiter, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { visibleGpus } from '../../../runner/local/machine-shares.ts';
 import { assignedGpu, GPU_PROCESSES_VARIABLE } from '../../../runner/local/nvidia-gpus.ts';
-import { maxMicroBatchSize } from '../../../trainer/machine/memory-needs.ts';
+import { maxMicroBatchSize } from '../../../trainer/compute/memory-needs.ts';
 import { setTensorFlowEnvironment } from '../../../trainer/machine/tensorflow-home.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';

@@ -2,9 +2,9 @@ import { quantizerOf } from '../../../src/compression/quantizers/quantizers.ts';
 import { isCustomName, plainName } from '../../../src/methods/defined-methods.ts';
 import type { Manifest } from '../../manifest.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
+import { type Regularizer, regularizerOf } from '../../optimizers/regularizers.ts';
 import { damagePruner } from '../pruners/gradients.ts';
 import { prunerOf } from '../pruners/pruners.ts';
-import { type Regularizer, regularizerOf } from '../regularizers.ts';
 import { fileGoal } from './file-goal.ts';
 import type { CompressionBudget } from './model-compressor.ts';
 

@@ -1,5 +1,5 @@
 import type { Layout } from '../../../src/config/variable-layout.ts';
-import { penalize } from '../regularizers.ts';
+import { penalize } from '../../optimizers/regularizers.ts';
 import { compresses, regularizerFor } from './budget.ts';
 import { CompressedModel } from './compressed-model.ts';
 import type { FileSizer } from './file-size.ts';

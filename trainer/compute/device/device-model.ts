@@ -5,9 +5,9 @@ import type { RowSample, StoredWeights, WeightChanges, WeightStore } from '../..
 import { MEAN_RATE } from '../../../peer/sync/variates/gradient-corrector.ts';
 import { isTrainable, type Layout } from '../../../src/config/variable-layout.ts';
 import type { Range } from '../../../src/sum/delta.ts';
-import type { Regularizer } from '../../compression/regularizers.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import type { DeviceOptimizer } from '../../optimizers/device-optimizers.ts';
+import type { Regularizer } from '../../optimizers/regularizers.ts';
 import { onBackend } from '../backends.ts';
 import type { Compute, Differentiate } from '../compute.ts';
 import { applyChanges } from './apply-changes.ts';

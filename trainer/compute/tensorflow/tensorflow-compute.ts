@@ -3,7 +3,6 @@ import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
 import { type BackendName, backendNames } from '../../../src/config/backends.ts';
 import { sumOf } from '../../../src/kernels/matrices.ts';
 import type { Warning } from '../../../src/support/warnings.ts';
-import { largestTensorOf, maxMicroBatchSize, requireDeviceMemory } from '../../machine/memory-needs.ts';
 import {
   type Compute,
   computesInThreads,
@@ -14,6 +13,7 @@ import {
 } from '../compute.ts';
 import { DeviceGradient } from '../device-gradient.ts';
 import { isInstalled } from '../installed-backends.ts';
+import { largestTensorOf, maxMicroBatchSize, requireDeviceMemory } from '../memory-needs.ts';
 import { microBatches } from '../micro-batches.ts';
 // In Node, tfjs-core has no gradients until they are registered by this import.
 import '@tensorflow/tfjs-layers';

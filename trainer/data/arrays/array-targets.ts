@@ -1,9 +1,9 @@
 import { MurmurError } from '../../../src/support/errors.ts';
-import type { Usage } from '../../formats/mur/usage.ts';
 import type { TaskName } from '../../tasks/task.ts';
 import type { DataFields } from '../data-source.ts';
 import { lookLikeQuantities, QUANTITIES_NOTE } from '../integer-targets.ts';
 import type { Preparation } from '../preparation.ts';
+import type { Reference } from '../reference.ts';
 import { textFinder } from '../tables/table-samples.ts';
 import type { NpyArray } from './npy-array.ts';
 
@@ -83,7 +83,7 @@ export function arrayTargets(
 }
 
 /** Interprets targets with the task, classes and scale of another data set or of a trained model. */
-export function targetsAsIn({ task, preparation }: Usage): ArrayTargets {
+export function targetsAsIn({ task, preparation }: Pick<Reference, 'task' | 'preparation'>): ArrayTargets {
   const { outputs: classes, scale = [] } = preparation;
   const outputs = classes?.length ?? scale.length;
   const placeOf = textFinder(classes ?? []);

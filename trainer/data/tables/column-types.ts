@@ -1,13 +1,7 @@
-import * as z from 'zod';
 import { configError, type MurmurError } from '../../../src/support/errors.ts';
+import type { Manifest } from '../../manifest.ts';
 
-/** The schema of `data.columns`, which overrides the inferred column types. */
-export const columnTypesSchema = z.record(
-  z.string().min(1).max(1000),
-  z.enum(['number', 'category', 'case-sensitive-category', 'drop']),
-);
-
-export type ColumnTypes = Readonly<z.infer<typeof columnTypesSchema>>;
+export type ColumnTypes = Readonly<NonNullable<Manifest['data']['columns']>>;
 export type ColumnType = ColumnTypes[string];
 
 /** How one column of a table is used, as `murmur data` lists it. */

@@ -1,11 +1,11 @@
 import { describeInput } from '../../data/images/normalization.ts';
 import type { Preparation } from '../../data/preparation.ts';
 import { HASHED_ENCODING } from '../../data/tables/category-hash.ts';
-import { usageOf } from '../../inference/usage-of.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import type { TaskName } from '../../tasks/task.ts';
 import type { Container } from '../mur/container.ts';
 import { storedPreparation, type Usage, usageSchema } from '../mur/usage.ts';
+import { usageOf } from '../mur/usage-of.ts';
 
 /** Metadata saved with an exported model, so that other frameworks can prepare its inputs and read its outputs. */
 export interface UsageMetadata {

@@ -1,11 +1,11 @@
 import { create, toBinary } from '@bufbuild/protobuf';
 import { countProgress } from '../../../src/support/progress.ts';
 import { VERSION } from '../../../src/version.ts';
-import { usageOf } from '../../inference/usage-of.ts';
 import { modelSpecOf } from '../../models/model-spec.ts';
 import { requireFit } from '../interchange/require-fit.ts';
 import { textMetadata } from '../interchange/usage-metadata.ts';
 import type { Container } from '../mur/container.ts';
+import { usageOf } from '../mur/usage-of.ts';
 import { Graph, type Value } from './graph.ts';
 import { addInputs, describeInputs } from './inputs.ts';
 import { addNetwork, takesPrefix } from './network.ts';

@@ -15,7 +15,7 @@ import { TextFile } from '../../../../trainer/data/text/text-file.ts';
 import { findText } from '../../../../trainer/data/text/text-files.ts';
 import { tokenizerOf } from '../../../../trainer/data/text/tokens.ts';
 import { windowsOf } from '../../../../trainer/data/text/windows.ts';
-import { referenceOf } from '../../../../trainer/inference/usage-of.ts';
+import { referenceOf } from '../../../../trainer/formats/mur/usage-of.ts';
 import { openContainer } from '../../../../trainer/machine/container-file.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { jsonLines } from '../records/open-files.ts';

@@ -5,10 +5,10 @@ import { trainableLayout } from '../../src/config/variable-layout.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
 import { hostMemory } from '../../src/system/host-memory.ts';
-import { isGpu } from '../compute/compute.ts';
 import type { Manifest } from '../manifest.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { type ModelSpec, modelSpecOf } from '../models/model-spec.ts';
+import { isGpu } from './compute.ts';
 
 /** Refuses a model that cannot fit, before anything of its size is allocated. */
 

@@ -2,10 +2,10 @@ import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
 import { configError, type MurmurError } from '../../src/support/errors.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { countsOf, excessSkew } from '../data/sampling/split-shards.ts';
-import { countsBySize, peerShard } from '../learner/peer-shard.ts';
-import { pathsOfShard } from '../learner/run-data.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
+import { countsBySize, peerShard } from './peer-shard.ts';
+import { pathsOfShard } from './run-data.ts';
 
 /** Above this skew, the batches of a shard have other statistics than those with which the model is saved. */
 const MAX_BATCH_NORM_SKEW = 0.25;

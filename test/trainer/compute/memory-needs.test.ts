@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { noiseFor } from '../../../bin/doctor/trial-training.ts';
 import quickstart from '../../../scenarios/quickstart.ts';
+import { maxMicroBatchSize, requireDeviceMemory, requireHostMemory } from '../../../trainer/compute/memory-needs.ts';
 import { createCompute } from '../../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { describeTrainer } from '../../../trainer/learner/trainer-info.ts';
-import { maxMicroBatchSize, requireDeviceMemory, requireHostMemory } from '../../../trainer/machine/memory-needs.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';

@@ -1,8 +1,8 @@
-import { imagePreparation } from '../data/images/normalization.ts';
-import type { Reference } from '../data/reference.ts';
-import type { Container } from '../formats/mur/container.ts';
-import type { Usage } from '../formats/mur/usage.ts';
-import { modelSpecOf } from '../models/model-spec.ts';
+import { imagePreparation } from '../../data/images/normalization.ts';
+import type { Reference } from '../../data/reference.ts';
+import { modelSpecOf } from '../../models/model-spec.ts';
+import type { Container } from './container.ts';
+import type { Usage } from './usage.ts';
 
 /** The size of a flattened CIFAR-10 image. It is not a square number, so it cannot be a grayscale image. */
 const FLAT_COLOR = 3072;
