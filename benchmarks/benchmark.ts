@@ -1,4 +1,4 @@
-/** The page with the marked blocks. */
+/** The page of the manual that has the main results. */
 export const MANUAL_PAGE = 'docs/reference/benchmarks.md';
 
 /** The paths of the data sets. Peers download a data set that has no path. */
@@ -23,8 +23,8 @@ export interface BenchmarkOptions {
 
 export interface Benchmark {
   readonly name: string;
-  /** Whether the manual has a block with its name, which receives the results. Otherwise they are only printed. */
-  readonly isPublished?: boolean;
+  /** The page whose block with this name receives the results. Without one, they are only printed. */
+  readonly page?: string;
   /** Approximate duration on two cores. */
   readonly minutes: number;
   /** Whether it runs only if it is named. */

@@ -1,7 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { MANUAL_PAGE } from './benchmark.ts';
 import { benchmarks } from './benchmarks.ts';
 import { fillBlock, NOT_MEASURED } from './blocks.ts';
 import { datasetPath, findDataset } from './local-datasets.ts';
@@ -34,14 +33,14 @@ const options = {
   workloads,
   cachedOnly: values.cached,
 };
-for (const { name, isPublished, minutes, isOptional, run } of benchmarks) {
+for (const { name, page, minutes, isOptional, run } of benchmarks) {
   if (positionals.length > 0 ? !positionals.includes(name) : isOptional) continue;
   console.log(`\n${name}: about ${minutes} minutes on two cores if nothing is cached`);
   const out = resolve(join(values.out, name));
   await mkdir(out, { recursive: true });
   const markdown = await run({ ...options, out });
   console.log(`\n${markdown}`);
-  if (isPublished && markdown !== NOT_MEASURED) await fillBlock(MANUAL_PAGE, name, markdown);
+  if (page !== undefined && markdown !== NOT_MEASURED) await fillBlock(page, name, markdown);
 }
 
 function checkNames(noun: string, given: readonly string[], known: readonly string[]): void {

@@ -5,7 +5,7 @@ import type { Findings, RowResult } from '../runner/compare/findings.ts';
 import { parametersText } from '../runner/compare/parameters.ts';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { formatBytes, formatSeconds } from '../src/support/format.ts';
-import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
+import { type Benchmark, type BenchmarkOptions, MANUAL_PAGE } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { outputOf } from './commands.ts';
 
@@ -36,7 +36,7 @@ function comparisonsOf({ name, rate }: Workload): Record<string, string[]> {
 /** The README's headline: one PyTorch script with the default exchange and with tuned rivals, on the same simulated link. */
 export const rivals: Benchmark = {
   name: 'rivals',
-  isPublished: true,
+  page: MANUAL_PAGE,
   minutes: 180,
   isOptional: true,
   async run(options) {

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Hosts } from '../runner/local/hosts.ts';
-import type { Benchmark, BenchmarkOptions } from './benchmark.ts';
+import { type Benchmark, type BenchmarkOptions, MANUAL_PAGE } from './benchmark.ts';
 import { markdownTable, NOT_MEASURED } from './blocks.ts';
 import { execCommand, jsonLines, outputOf, readCachedOutput } from './commands.ts';
 import { delayOutgoing } from './delay-line.ts';
@@ -30,7 +30,7 @@ interface Line {
 /** Compares the simulated times of five `torch.distributed` programs with those on links that `tc` shapes. */
 export const shapedLinks: Benchmark = {
   name: 'shaped-links',
-  isPublished: true,
+  page: MANUAL_PAGE,
   minutes: 5,
   isOptional: true,
   async run(options) {

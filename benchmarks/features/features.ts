@@ -34,7 +34,7 @@ const MAX_PASSES = Math.max(...Object.values(groups).map(({ passes }) => passes)
 /** Times every command and client call beside the fastest other tool for the same job. */
 export const features: Benchmark = {
   name: 'features',
-  isPublished: true,
+  page: 'benchmarks/FEATURES.md',
   minutes: 32,
   isOptional: true,
   async run({ out, python, datasets, cachedOnly }) {

@@ -1,4 +1,4 @@
-import type { Benchmark } from '../benchmark.ts';
+import { type Benchmark, MANUAL_PAGE } from '../benchmark.ts';
 import { markdownTable, NOT_MEASURED } from '../blocks.ts';
 import { geometricMeanOf, type SpeedUp, WORKLOAD_TITLES } from './results.ts';
 import { measureWorkloads } from './speed-up.ts';
@@ -15,7 +15,7 @@ export interface LinkResult extends Pick<SpeedUp, 'workload'> {
 /** Measures how many times as fast as one machine four peers are, by the clock, on a link whose rate they do not know. */
 export const onLink: Benchmark = {
   name: 'on-link',
-  isPublished: true,
+  page: MANUAL_PAGE,
   minutes: 18,
   isOptional: true,
   async run(options) {

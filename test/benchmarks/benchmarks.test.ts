@@ -1,12 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { MANUAL_PAGE } from '../../benchmarks/benchmark.ts';
 import { benchmarks } from '../../benchmarks/benchmarks.ts';
 import { withBlock } from '../../benchmarks/blocks.ts';
 import { jsonLines } from '../../benchmarks/commands.ts';
 
-test.each(benchmarks.filter(({ isPublished }) => isPublished))('the manual has a block for $name', ({ name }) => {
-  const text = readFileSync(new URL(`../../${MANUAL_PAGE}`, import.meta.url), 'utf8');
+test.each(benchmarks.filter(({ page }) => page))('$page has a block for $name', ({ name, page }) => {
+  const text = readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8');
   expect(() => withBlock(text, name, '')).not.toThrow();
 });
 

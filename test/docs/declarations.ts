@@ -36,7 +36,7 @@ export function declarationOf({ name, from }: ReExport): string {
     .slice(match.index + head.length)
     .split(/\n(?=[\w/])/)[0]!
     .trimEnd();
-  const overloads = source.match(new RegExp(`(?<=^export )function ${name}\\(.*;$`, 'gm'));
+  const overloads = source.match(new RegExp(`(?<=^export )function ${name}\\((?:\\n(?: {2}.*\\n)+\\))?.*;$`, 'gm'));
   if (overloads !== null) return comment + overloads.join('\n');
   if (kind === 'function') return `${comment}${code.split(/ \{\n(?= {2}(?!readonly ))/)[0]};`;
   return comment + (kind === 'class' ? publicMembersOf(code) : code);

@@ -34,7 +34,7 @@ export interface Field {
 export async function generateReference(): Promise<Map<string, string>> {
   const { commands } = await programFor([], cli.commands, cli.examples);
   const blocksByPage = {
-    'commands.md': { commands: commands.map(commandSection).join('\n\n') },
+    'commands.md': { commands: commandSections(commands) },
     'scenario-fields.md': { 'scenario-fields': scenarioSection(), 'script-fields': scriptSection() },
     'events.md': {
       'run-warnings': warningTable('run warning', RUN_WARNINGS),
@@ -67,15 +67,36 @@ const code = (text: string) => `\`${text}\``;
 const escapePipes = (text: string) => text.replaceAll('|', '\\|');
 /** Keeps Markdown from reading a placeholder such as `<shard>` as an HTML tag. */
 const escapeTags = (text: string) => text.replaceAll('<', '\\<');
+const visibleOptions = (command: Command) => command.options.filter((option) => !option.hidden);
 
-function commandSection(command: Command): string {
+function describeOption(command: Command, option: Option): string {
+  return (option.mandatory ? 'required: ' : '') + command.createHelp().optionDescription(option);
+}
+
+/** An option that several commands share is described under the first, and the others link to it. */
+function commandSections(commands: readonly Command[]): string {
+  const sections = commands.map((command) => {
+    const describerOf = (option: Option) =>
+      commands.find((other) =>
+        visibleOptions(other).some(
+          (each) => each.flags === option.flags && describeOption(other, each) === describeOption(command, option),
+        ),
+      )!;
+    return commandSection(command, Map.groupBy(visibleOptions(command), describerOf));
+  });
+  return sections.join('\n\n');
+}
+
+function commandSection(command: Command, optionsByDescriber: ReadonlyMap<Command, Option[]>): string {
   const help = command.createHelp();
-  const options = command.options.filter((option) => !option.hidden);
-  const describe = (option: Option) => (option.mandatory ? 'required: ' : '') + help.optionDescription(option);
   const rows = [
     ...command.registeredArguments.map((argument) => [code(argument.name()), help.argumentDescription(argument)]),
-    ...options.map((option) => [code(option.flags), describe(option)]),
+    ...(optionsByDescriber.get(command) ?? []).map((option) => [code(option.flags), describeOption(command, option)]),
   ].map(([name, text]) => [escapePipes(name!), escapePipes(escapeTags(text!))]);
+  for (const [other, options] of optionsByDescriber) {
+    if (other === command) continue;
+    rows.push([options.map(({ long }) => code(long!)).join(', '), `see [${other.name()}](#${other.name()})`]);
+  }
   const usage = code(`murmur ${command.name()} ${command.usage()}`);
   const parts = [`## ${command.name()}`, `${usage}: ${escapeTags(command.description())}`];
   if (rows.length > 0) parts.push(markdownTable([['argument', 'meaning'], ...rows]));
@@ -125,6 +146,7 @@ function apiSections(): string {
     const declarations = exports
       .filter(({ name }) => !OMITTED_TYPES.includes(name))
       .map(declarationOf)
+      .map(withoutRepetition)
       .filter((declaration) => !printed.has(declaration));
     for (const declaration of declarations) printed.add(declaration);
     const names = exports.map(({ name }) => code(name)).join(', ');
@@ -132,4 +154,11 @@ function apiSections(): string {
     return `## ${specifier}\n\nExports ${names}.\n\n\`\`\`ts declarations\n${declarations.join('\n\n')}\n\`\`\``;
   });
   return sections.join('\n\n');
+}
+
+/** The page says once that properties are read-only, and the table of errors describes the variants of `Failure`. */
+function withoutRepetition(declaration: string): string {
+  return declaration
+    .replaceAll(/readonly (?=\w+\??(?::| =) )/g, '')
+    .replaceAll(/^ *\/\*\* .* \*\/\n(?= *\| \{ code: )/gm, '');
 }
