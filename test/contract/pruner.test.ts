@@ -17,8 +17,8 @@ function keptOf(values: Float32Array, threshold: number): number {
 }
 
 describe.each([...pruners])('pruner %s', (_name, pruner) => {
-  test('keeps about the requested fraction, and part of every weight matrix', () => {
-    fc.assert(
+  test('keeps about the requested fraction, and part of every weight matrix', async () => {
+    await fc.assert(
       fc.property(kernels, fc.double({ min: 0.01, max: 1, noNaN: true }), (tensors, density) => {
         const thresholds = pruner.thresholds(tensors, density);
         const kept = tensors.map((tensor, k) => keptOf(tensor, thresholds[k]!));
@@ -31,8 +31,8 @@ describe.each([...pruners])('pruner %s', (_name, pruner) => {
     );
   });
 
-  test('keeps everything at density 1, and never keeps less at a higher density', () => {
-    fc.assert(
+  test('keeps everything at density 1, and never keeps less at a higher density', async () => {
+    await fc.assert(
       fc.property(kernels, fc.double({ min: 0.05, max: 0.9, noNaN: true }), (tensors, density) => {
         const [lower, higher, all] = [density, density + 0.1, 1].map((each) => pruner.thresholds(tensors, each));
         for (const [k, tensor] of tensors.entries()) {

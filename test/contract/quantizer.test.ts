@@ -11,8 +11,8 @@ function errorOf(all: Float32Array, codebook: Float32Array): number {
 }
 
 describe.each([...quantizers])('quantizer %s', (_name, quantizer) => {
-  test('returns distinct ascending values, no more than requested', () => {
-    fc.assert(
+  test('returns distinct ascending values, no more than requested', async () => {
+    await fc.assert(
       fc.property(values, fc.integer({ min: 1, max: 255 }), (all, levels) => {
         const codebook = quantizer.codebook(all, levels);
         expect(codebook.length).toBeGreaterThan(0);
@@ -61,8 +61,8 @@ describe('closed-form levels', () => {
   });
 });
 
-test('finds the nearest level', () => {
-  fc.assert(
+test('finds the nearest level', async () => {
+  await fc.assert(
     fc.property(values, fc.float({ min: -120, max: 120, noNaN: true }), (all, value) => {
       const codebook = Float32Array.from(new Set(all.map((each) => each + 0))).sort();
       const chosen = Math.abs(codebook[nearest(codebook, value)]! - value);

@@ -53,8 +53,8 @@ const exchanges = fc.record({
 const pinned = [...strategies].flatMap(([name, strategy]) => (strategy.isPlanned ? [] : [[name, strategy] as const]));
 
 describe.each(pinned)('strategy contract: %s', (name, strategy) => {
-  test('an update stays inside its partition, and equals what its bytes decode to', () => {
-    fc.assert(
+  test('an update stays inside its partition, and equals what its bytes decode to', async () => {
+    await fc.assert(
       fc.property(exchanges, fc.nat({ max: 5 }), fc.nat(), (exchange, phase, seed) => {
         const { accumulator, round } = peerOf({ ...exchange, strategy: name }, phase, seed);
         const receiver = new ReplicatedSum(new Int32Array(layout.size), 3);

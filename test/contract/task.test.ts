@@ -87,8 +87,8 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     expect(new Set(task.metrics).size).toBe(task.metrics.length);
   });
 
-  test('has the gradient of finite differences, and the same loss without it', () => {
-    fc.assert(
+  test('has the gradient of finite differences, and the same loss without it', async () => {
+    await fc.assert(
       fc.property(losses, ({ task, outputs, targets }) => {
         const gradient = new Float32Array(outputs.length).fill(NaN);
         expect(task.loss(outputs, targets, gradient)).toBe(task.loss(outputs, targets));
@@ -107,7 +107,7 @@ describe.each([...tasks])('the task %s', (name, kind) => {
 
   test('has the same loss and gradient when built from TensorFlow.js operations', async () => {
     await useCpuBackend();
-    fc.assert(
+    await fc.assert(
       fc.property(losses, ({ task, outputs, targets }) => {
         const gradient = new Float32Array(outputs.length);
         const loss = task.loss(outputs, targets, gradient);
@@ -122,8 +122,8 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     );
   });
 
-  test('has scores within their ranges that add up across batches', () => {
-    fc.assert(
+  test('has scores within their ranges that add up across batches', async () => {
+    await fc.assert(
       fc.property(problems, ({ task, count, each, outputs, targets }) => {
         const whole = task.scores(outputs, targets);
         expect(Object.keys(whole).sort()).toEqual([...task.metrics].sort());
@@ -141,8 +141,8 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     );
   });
 
-  test('scores better after training', () => {
-    fc.assert(
+  test('scores better after training', async () => {
+    await fc.assert(
       fc.property(problems, ({ task, count, outputs, targets }) => {
         const before = task.scores(outputs, targets);
         const trained = outputs.slice();
@@ -163,8 +163,8 @@ describe.each([...tasks])('the task %s', (name, kind) => {
     );
   });
 
-  test('accepts valid targets and names an invalid one', () => {
-    fc.assert(
+  test('accepts valid targets and names an invalid one', async () => {
+    await fc.assert(
       fc.property(problems, ({ task, each, outputs, targets }) => {
         expect(task.checkTargets(targets, outputs.length)).toBeNull();
         // A classifier with one logit has two classes.

@@ -47,8 +47,8 @@ function expectSound(codes: Uint8Array, { shape, levels }: TensorContext): void 
 }
 
 describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the tensor coder %s', (_name, coder) => {
-  test('round-trips every code', () => {
-    fc.assert(
+  test('round-trips every code', async () => {
+    await fc.assert(
       fc.property(cases, ({ codes, context }) => {
         const given = codes.slice();
         const bytes = coder.encode(codes, context);
@@ -79,14 +79,14 @@ describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the te
     expect(coder.decode(shifted.subarray(3, 3 + bytes.length), context)).toEqual(codes);
   });
 
-  test('mutated bytes decode to valid codes or throw MESSAGE_INVALID', () => {
+  test('mutated bytes decode to valid codes or throw MESSAGE_INVALID', async () => {
     const mutation = fc.record({
       at: fc.nat(),
       xor: fc.integer({ min: 1, max: 255 }),
       cut: fc.constantFrom(0, 0, 1, 3),
       extra: fc.constantFrom(0, 0, 1, 9),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, fc.array(mutation, { maxLength: 3 }), ({ codes, context }, mutations) => {
         let bytes = coder.encode(codes, context);
         for (const { at, xor, cut, extra } of mutations) {
@@ -102,8 +102,8 @@ describe.each(tensorCoders.map((coder) => [coder.name, coder] as const))('the te
     );
   });
 
-  test('trailing bytes are rejected', () => {
-    fc.assert(
+  test('trailing bytes are rejected', async () => {
+    await fc.assert(
       fc.property(cases, fc.integer({ min: 0, max: 255 }), ({ codes, context }, last) => {
         const bytes = coder.encode(codes, context);
         // Arithmetic coding has almost no invalid inputs, so a nonzero trailing byte may decode to another tensor.

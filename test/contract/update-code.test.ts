@@ -65,8 +65,8 @@ function expectSound({ positions, offset, values }: Delta, { range }: CodecConte
 }
 
 describe.each(updateCodecs.map((code) => [code.name, code] as const))('the update codec %s', (_name, code) => {
-  test('decodes to exactly the delta that the sender subtracts', () => {
-    fc.assert(
+  test('decodes to exactly the delta that the sender subtracts', async () => {
+    await fc.assert(
       fc.property(cases, ({ residual, positions, context }) => {
         const { encoded, delta } = code.encode(residual, positions, context);
         expectSound(delta, context);
@@ -80,8 +80,8 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
   });
 
   if (code !== trellis)
-    test('changes nothing but the positions it was given', () => {
-      fc.assert(
+    test('changes nothing but the positions it was given', async () => {
+      await fc.assert(
         fc.property(cases, ({ residual, positions, context }) => {
           const { delta } = code.encode(residual, positions, context);
           const touched = new Set(positions ?? residual.keys());
@@ -120,7 +120,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     }
   });
 
-  test('mutated bytes decode to a valid delta or throw MESSAGE_INVALID', () => {
+  test('mutated bytes decode to a valid delta or throw MESSAGE_INVALID', async () => {
     const mutation = fc.record({
       at: fc.nat(),
       xor: fc.integer({ min: 1, max: 255 }),
@@ -133,7 +133,7 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
         { nil: null },
       ),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, fc.array(mutation, { maxLength: 3 }), ({ residual, positions, context }, mutations) => {
         let { magnitudes, payload } = code.encode(residual, positions, context).encoded;
         for (const { at, xor, cut, extra, magnitudes: others } of mutations) {
@@ -150,8 +150,8 @@ describe.each(updateCodecs.map((code) => [code.name, code] as const))('the updat
     );
   });
 
-  test('a payload with trailing bytes is rejected', () => {
-    fc.assert(
+  test('a payload with trailing bytes is rejected', async () => {
+    await fc.assert(
       fc.property(cases, ({ residual, positions, context }) => {
         const { magnitudes, payload } = code.encode(residual, positions, context).encoded;
         const longer = new Uint8Array(payload.length + 1);

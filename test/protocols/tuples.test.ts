@@ -27,8 +27,8 @@ const plain = (value: unknown): unknown => {
 };
 
 describe('a tuple', () => {
-  test('round-trips, in a buffer of its own', () => {
-    fc.assert(
+  test('round-trips, in a buffer of its own', async () => {
+    await fc.assert(
       fc.property(fc.array(flat, { maxLength: 20 }), (fields) => {
         const bytes = packTuple(fields);
         expect(bytes.buffer.byteLength).toBe(bytes.length);
@@ -37,12 +37,12 @@ describe('a tuple', () => {
     );
   });
 
-  test('of integers and byte strings is packed in pieces without copying long byte strings', () => {
+  test('of integers and byte strings is packed in pieces without copying long byte strings', async () => {
     const bytes = fc
       .constantFrom(0, 1, 255, 256, 4_095, 4_096, 65_535, 65_536)
       .map((length) => new Uint8Array(length).fill(7));
     const counts = fc.oneof(fc.nat({ max: 300 }), fc.nat({ max: 2 ** 32 - 1 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(counts, bytes), { maxLength: 40 }), (fields) => {
         const pieces = packTuplePieces(fields);
         expect(Buffer.compare(Buffer.concat(pieces), packTuple(fields))).toBe(0);
@@ -52,8 +52,8 @@ describe('a tuple', () => {
     );
   });
 
-  test('is rejected if a token is missing or extra, or if there are too many', () => {
-    fc.assert(
+  test('is rejected if a token is missing or extra, or if there are too many', async () => {
+    await fc.assert(
       fc.property(fc.array(flat, { minLength: 1, maxLength: 20 }), fc.nat(), (fields, at) => {
         const bytes = packTuple(fields);
         expect(unpackTuple(bytes.subarray(0, at % bytes.length), 1e6)).toBe(null);

@@ -123,7 +123,7 @@ describe('digests', () => {
     expect(manifestDigest(here)).toBe(manifestDigest(begun));
   });
 
-  test('do not depend on the order of keys', () => {
+  test('do not depend on the order of keys', async () => {
     const reversed = (value: unknown): unknown => {
       if (Array.isArray(value)) return value.map(reversed);
       if (value === null || typeof value !== 'object') return value;
@@ -134,7 +134,7 @@ describe('digests', () => {
       );
     };
     expect(manifestDigest(reversed(manifest) as Manifest)).toBe(manifestDigest(manifest));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(canonicalJson(reversed(value))).toBe(canonicalJson(value));
         expect(JSON.parse(canonicalJson(value))).toEqual(JSON.parse(JSON.stringify(value)));

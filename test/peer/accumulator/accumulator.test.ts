@@ -49,8 +49,8 @@ function encode(code: UpdateCodec, accumulator: Accumulator, { seed, partitions,
 }
 
 describe.each(updateCodecs)('publishing with $name', (code) => {
-  test('conserves sum * unit + residual up to float rounding', () => {
-    fc.assert(
+  test('conserves sum * unit + residual up to float rounding', async () => {
+    await fc.assert(
       fc.property(moments, (moment) => {
         const { accumulator } = replicaAt(moment);
         const total = () => Array.from(accumulator.residual, (value, i) => accumulator.sum.values[i]! * unit + value);
@@ -64,8 +64,8 @@ describe.each(updateCodecs)('publishing with $name', (code) => {
     );
   });
 
-  test('subtracts exactly what every receiver adds', () => {
-    fc.assert(
+  test('subtracts exactly what every receiver adds', async () => {
+    await fc.assert(
       fc.property(moments, (moment) => {
         const { accumulator, start } = replicaAt(moment);
         const receiver = new ReplicatedSum(start, 3);

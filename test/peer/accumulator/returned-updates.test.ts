@@ -10,9 +10,9 @@ const present = 'a/0000000000000002';
 
 const dense = (...values: number[]): Delta => ({ positions: null, offset: 0, values: Int32Array.from(values) });
 
-test('shrinking moves an entry toward zero by at most the value, and never past zero', () => {
+test('shrinking moves an entry toward zero by at most the value, and never past zero', async () => {
   const entry = fc.integer({ min: -100, max: 100 });
-  fc.assert(
+  await fc.assert(
     fc.property(entry, entry, (held, value) => {
       const residual = Float32Array.of(held * unit);
       shrink(residual, dense(value), unit);

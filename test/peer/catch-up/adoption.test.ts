@@ -54,9 +54,9 @@ describe('a plan', () => {
     expect([plan.ownDropped, plan.putBack, plan.putBackAbove]).toEqual([5, [], 9]);
   });
 
-  test('accounts for every update as in the snapshot, replayed, or dropped', () => {
+  test('accounts for every update as in the snapshot, replayed, or dropped', async () => {
     const vector = fc.record({ [a]: fc.nat(6), [b]: fc.nat(6), [c]: fc.nat(6) });
-    fc.assert(
+    await fc.assert(
       fc.property(vector, vector, vector, (arrived, floors, snapshot) => {
         for (const origin of [a, b, c]) floors[origin] = Math.min(floors[origin]!, arrived[origin]!);
         const plan = planAdoption(standpoint(arrived, floors), Object.entries(snapshot));
@@ -79,8 +79,8 @@ describe('between two peers', () => {
     expect(mayAdopt(planAdoption({ arrived, ...rest }, [[a, 1]]), arrived, [[a, 1]])).toBe(true);
   });
 
-  test('exactly one adopts if neither log suffices: the one with fewer updates, or by hash on a tie', () => {
-    fc.assert(
+  test('exactly one adopts if neither log suffices: the one with fewer updates, or by hash on a tie', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 9 }), (mine, theirs) => {
         const one = standpoint({ [a]: mine }, { [a]: mine });
         const other = standpoint({ [b]: theirs }, { [b]: theirs });

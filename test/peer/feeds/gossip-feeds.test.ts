@@ -15,9 +15,9 @@ async function swarmOf(world: SimulatedWorld, peers: number, feeds: number): Pro
   return swarm;
 }
 
-test('every peer on the ring is in exactly one scope or under repair', () => {
+test('every peer on the ring is in exactly one scope or under repair', async () => {
   const names = fc.uniqueArray(fc.stringMatching(/^[a-z0-9]{1,4}$/), { minLength: 2, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(names, fc.nat(), fc.nat(), ([self, ...others], sources, repair) => {
       const chosen = sortClockwise(ringPosition(self!), others.slice(0, 1 + (sources % 8)));
       const left = others.filter((_, index) => repair & (1 << index));

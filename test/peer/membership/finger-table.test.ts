@@ -13,8 +13,8 @@ import { sleep } from '../../../src/system/clock.ts';
 import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 import { statusOf } from '../../support/status.ts';
 
-test('buckets cover all peers, do not exceed the requested count, and start with the nearest peer alone', () => {
-  fc.assert(
+test('buckets cover all peers, do not exceed the requested count, and start with the nearest peer alone', async () => {
+  await fc.assert(
     fc.property(fc.nat({ max: 5000 }), fc.integer({ min: 2, max: MAX_FEEDS }), (length, count) => {
       const list = Array.from({ length }, (_, n) => n);
       const classes = geometricBuckets(list, count);

@@ -47,10 +47,10 @@ test('a round is no larger than the measurements justify', () => {
   expect(planOn(1000, 0, { link }).bytes).toBeLessThanOrEqual(1000);
 });
 
-test('every plan sends something, and stays below the link and the budget', () => {
+test('every plan sends something, and stays below the link and the budget', async () => {
   const mbits = fc.double({ min: 0.01, max: 10_000, noNaN: true });
   const budgets = fc.option(fc.integer({ min: 100, max: 1e7 }));
-  fc.assert(
+  await fc.assert(
     fc.property(mbits, fc.nat(2000), budgets, (mbits, latencyMs, budget) => {
       const { bytesPerSecond } = planOn(mbits, latencyMs, { budget });
       expect(bytesPerSecond).toBeGreaterThan(0);

@@ -26,8 +26,8 @@ const entry = fc.oneof(
 );
 
 describe('a snapshot', () => {
-  test('round-trips after any updates', () => {
-    fc.assert(
+  test('round-trips after any updates', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(entry, entry), { minLength: 1, maxLength: 200 }),
         fc.array(fc.tuple(origins, fc.integer({ min: 1, max: 2 ** 40 })), { maxLength: 6 }),

@@ -37,8 +37,8 @@ const statuses: fc.Arbitrary<Status> = originKeys.chain((origin) =>
 );
 
 describe('a status message', () => {
-  test('round-trips', () => {
-    fc.assert(
+  test('round-trips', async () => {
+    await fc.assert(
       fc.property(statuses, (status) => {
         expect(decodeStatus(encodeStatus(status), peerOf(status.origin))).toEqual(status);
       }),

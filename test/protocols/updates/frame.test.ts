@@ -79,8 +79,8 @@ function packed(replaced: Record<number, unknown>): Uint8Array {
 }
 
 describe('a frame', () => {
-  test('round-trips', () => {
-    fc.assert(
+  test('round-trips', async () => {
+    await fc.assert(
       fc.property(frames, (frame) => {
         const bytes = encodeFrame(frame);
         expect(decodeFrame(bytes, context)).toEqual(frame);

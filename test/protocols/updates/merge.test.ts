@@ -52,8 +52,8 @@ function applied(entries: readonly LogEntry[]): ReplicatedSum {
 }
 
 describe('a merged update', () => {
-  test('equals the sum of its parts, and can be merged again', () => {
-    fc.assert(
+  test('equals the sum of its parts, and can be merged again', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 12, max: MAX_MERGED }), fc.nat({ max: 10 }), (seed, count, first) => {
         const random = seededRandom(seed);
         const entries = Array.from({ length: count }, (_, n) => entryOf(random, n + 1));

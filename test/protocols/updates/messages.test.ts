@@ -75,16 +75,16 @@ const sourceMessages: fc.Arbitrary<SourceMessage> = fc.oneof(
 );
 
 describe('messages', () => {
-  test('from a receiver round-trip', () => {
-    fc.assert(
+  test('from a receiver round-trip', async () => {
+    await fc.assert(
       fc.property(receiverMessages, (message) => {
         expect(decodeReceiverMessage(encodeReceiverMessage(message), MAX_SUBSCRIPTION_BYTES)).toEqual(message);
       }),
     );
   });
 
-  test('from a source round-trip', () => {
-    fc.assert(
+  test('from a source round-trip', async () => {
+    await fc.assert(
       fc.property(sourceMessages, (message) => {
         expect(decodeSourceMessage(sourceMessageBytes(message), 10_000)).toEqual(message);
       }),

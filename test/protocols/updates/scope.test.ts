@@ -27,11 +27,11 @@ describe('the ring', () => {
     for (const quarter of quarters) expect(Math.abs(quarter - 250)).toBeLessThan(60);
   });
 
-  test('has a clockwise arc between any two positions', () => {
+  test('has a clockwise arc between any two positions', async () => {
     expect(isOnArc({ from: RING_SIZE - 2, to: 3 }, 2)).toBe(true);
     expect(isOnArc({ from: RING_SIZE - 2, to: 3 }, 3)).toBe(false);
     expect(isOnArc({ from: 7, to: 7 }, 6)).toBe(true);
-    fc.assert(
+    await fc.assert(
       fc.property(places, places, places, (from, to, place) => {
         const parted = isOnArc({ from, to }, place) !== isOnArc({ from: to, to: from }, place);
         expect(parted || from === to).toBe(true);
@@ -42,8 +42,8 @@ describe('the ring', () => {
 });
 
 describe('scopes', () => {
-  test('that share a peer overlap, in either order', () => {
-    fc.assert(
+  test('that share a peer overlap, in either order', async () => {
+    await fc.assert(
       fc.property(scopes, scopes, fc.array(names, { minLength: 1 }), (one, other, peers) => {
         const inOne = scopeTest(one, 'self');
         const inOther = scopeTest(other, 'self');
@@ -62,8 +62,8 @@ describe('scopes', () => {
     expect(scopesOverlap({ arc: all, but: ['b'] }, ['a', 'b'], 'self')).toBe(true);
   });
 
-  test('are compared by value', () => {
-    fc.assert(
+  test('are compared by value', async () => {
+    await fc.assert(
       fc.property(scopes, scopes, (one, other) => {
         expect(sameScope(one, structuredClone(one))).toBe(true);
         expect(sameScope(one, other)).toBe(JSON.stringify(one) === JSON.stringify(other));

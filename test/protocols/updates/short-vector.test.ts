@@ -11,8 +11,8 @@ const one = 'a'.repeat(2 * ALIAS_BYTES);
 const other = 'b'.repeat(2 * ALIAS_BYTES);
 
 describe('a short vector', () => {
-  test('round-trips, and no prefix decodes to the same vector', () => {
-    fc.assert(
+  test('round-trips, and no prefix decodes to the same vector', async () => {
+    await fc.assert(
       fc.property(shortVectors, fc.nat(), (vector, cut) => {
         const bytes = encodeShortVector(vector);
         expect(decodeShortVector(bytes)).toEqual(vector);
@@ -55,8 +55,8 @@ describe('a short vector', () => {
   });
 });
 
-test('an alias depends on the salt and on the whole origin', () => {
-  fc.assert(
+test('an alias depends on the salt and on the whole origin', async () => {
+  await fc.assert(
     fc.property(originKeys, originKeys, fc.nat(), fc.nat(), (origin, another, salt, otherSalt) => {
       fc.pre(origin !== another && salt !== otherSalt);
       expect(aliasOf(origin, salt)).toMatch(/^[0-9a-f]{16}$/);

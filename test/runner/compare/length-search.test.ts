@@ -9,10 +9,10 @@ test('whole lengths are distinct round numbers', () => {
   expect(candidateLengths({ shortest: 0.5, isWhole: false }).slice(0, 5)).toEqual([0.56, 0.68, 0.83, 1, 1.2]);
 });
 
-test('the search finds the shortest sufficient length from any start, and never tries much more than it needs', () => {
+test('the search finds the shortest sufficient length from any start, and never tries much more than it needs', async () => {
   const candidates = candidateLengths({ shortest: 32, isWhole: true });
   const length = fc.integer({ min: 1, max: 10_000_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(length, length, fc.integer({ min: 1, max: 3 }), (needed, start, stride) => {
       const attempts: Attempt[] = [];
       for (let next: number | null; (next = nextLength(candidates, attempts, { length: start, stride })) !== null;)

@@ -8,7 +8,7 @@ function thinned(events: Iterable<object>): RunEvent[] {
   const written: RunEvent[] = [];
   const sink = new ThinnedSink({ event: (event) => written.push(event), end() {} });
   for (const event of events) sink.event({ peer: 'one', ...event } as RunEvent);
-  sink.end();
+  void sink.end();
   return written;
 }
 

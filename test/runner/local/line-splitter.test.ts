@@ -18,9 +18,9 @@ function split(maxBytes: number, chunks: readonly Buffer[]) {
 }
 
 describe('lines of bounded length', () => {
-  test('are the same however the bytes are cut', () => {
+  test('are the same however the bytes are cut', async () => {
     const text = fc.array(fc.string({ unit: fc.constantFrom('a', 'é', '\n', '\u{1f426}') }));
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.array(fc.nat(12)), fc.nat(12), (parts, sizes, maxBytes) => {
         const whole = Buffer.from(parts.join('\n'));
         const chunks: Buffer[] = [];

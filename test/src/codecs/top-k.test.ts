@@ -27,8 +27,8 @@ describe('a top-k selection', () => {
     seed: fc.nat(),
   });
 
-  test('is ascending, in range, large enough, and contains the largest entries', () => {
-    fc.assert(
+  test('is ascending, in range, large enough, and contains the largest entries', async () => {
+    await fc.assert(
       fc.property(cases, ({ size, zeros, density, from, masked, levels, seed }) => {
         const residual = heavyTailed(size, zeros, seed);
         // Using few distinct values produces ties, especially at the threshold.
@@ -129,9 +129,9 @@ test('a range longer than the buffer throws', () => {
   );
 });
 
-test('quickselect agrees with sorting', () => {
+test('quickselect agrees with sorting', async () => {
   const values = fc.array(fc.oneof(fc.float({ noNaN: true, min: 0 }), fc.constantFrom(0, 1)), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(values, fc.nat(), (list, seed) => {
       const sorted = Float32Array.from(list).sort().reverse();
       const rank = 1 + (seed % list.length);

@@ -21,8 +21,8 @@ const item = fc.oneof(
   fc.record({ kind: fc.constant('unary'), bits: fc.constant(0), value: fc.nat({ max: 200 }) }),
 );
 
-test('bits round-trip with nothing left over', () => {
-  fc.assert(
+test('bits round-trip with nothing left over', async () => {
+  await fc.assert(
     fc.property(fc.array(item, { maxLength: 100 }), (items) => {
       const writer = new BitWriter(0);
       for (const { kind, bits, value } of items) {

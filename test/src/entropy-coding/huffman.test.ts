@@ -9,11 +9,11 @@ const histograms = fc.array(fc.oneof(fc.nat({ max: 3 }), fc.nat({ max: 1000 }), 
   maxLength: 60,
 });
 
-test('symbols round-trip in the number of bits given by their code lengths', () => {
+test('symbols round-trip in the number of bits given by their code lengths', async () => {
   const texts = fc
     .integer({ min: 1, max: 200 })
     .chain((size) => fc.tuple(fc.constant(size), fc.array(fc.nat({ max: size - 1 }), { maxLength: 300 })));
-  fc.assert(
+  await fc.assert(
     fc.property(texts, ([size, symbols]) => {
       const counts = new Uint32Array(size);
       for (const symbol of symbols) counts[symbol]!++;
@@ -28,7 +28,7 @@ test('symbols round-trip in the number of bits given by their code lengths', () 
   );
 });
 
-test('code lengths are optimal and within one bit of the entropy', () => {
+test('code lengths are optimal and within one bit of the entropy', async () => {
   // Compare with the classic algorithm (Huffman, 1952) if none of its lengths exceeds the limit.
   const best = (counts: readonly number[]): number => {
     const queue = counts.filter((count) => count > 0).sort((a, b) => a - b);
@@ -40,7 +40,7 @@ test('code lengths are optimal and within one bit of the entropy', () => {
     }
     return bits;
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat({ max: 50 }), { minLength: 1, maxLength: 60 }), (counts) => {
       const lengths = codeLengths(Uint32Array.from(counts));
       expect(counts.reduce((sum, count, symbol) => sum + count * lengths[symbol]!, 0)).toBe(best(counts));
@@ -48,8 +48,8 @@ test('code lengths are optimal and within one bit of the entropy', () => {
   );
 });
 
-test('lengths are bounded and leave no code unused', () => {
-  fc.assert(
+test('lengths are bounded and leave no code unused', async () => {
+  await fc.assert(
     fc.property(histograms, (counts) => {
       const lengths = codeLengths(Uint32Array.from(counts));
       const used = [...lengths].filter((length) => length > 0);
@@ -64,8 +64,8 @@ test('lengths are bounded and leave no code unused', () => {
   expect(Math.max(...codeLengths(Uint32Array.from(fibonacci)))).toBe(MAX_CODE_LENGTH);
 });
 
-test('arbitrary input is either rejected or decoded to valid symbols', () => {
-  fc.assert(
+test('arbitrary input is either rejected or decoded to valid symbols', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), fc.integer({ min: 1, max: 40 }), (bytes, size) => {
       try {
         const code = new HuffmanReader(new BitReader(bytes), size);

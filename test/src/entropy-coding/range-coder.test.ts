@@ -28,8 +28,8 @@ function decoded(bytes: Uint8Array, probabilities: readonly number[]): number[] 
   }
 }
 
-test('bits round-trip in at most one byte more than their information content', () => {
-  fc.assert(
+test('bits round-trip in at most one byte more than their information content', async () => {
+  await fc.assert(
     fc.property(bits, (pairs) => {
       const bytes = encoded(pairs);
       expect(
@@ -60,10 +60,10 @@ test('a carry propagates through a long run of bytes', () => {
   expect(decoded(bytes, likely)).toEqual(read);
 });
 
-test('every accepted input is the canonical encoding', () => {
+test('every accepted input is the canonical encoding', async () => {
   const mutated = fc.tuple(bits, fc.array(fc.nat({ max: 255 }), { maxLength: 6 }), fc.nat());
   let read = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(mutated, ([pairs, tail, at]) => {
       const sound = encoded(pairs);
       const bytes = Uint8Array.from([...sound.subarray(0, at % (sound.length + 1)), ...tail]);

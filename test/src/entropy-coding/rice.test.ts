@@ -22,9 +22,9 @@ test('the parameter follows the density, then the gaps', () => {
   expect(late.parameter).toBe(23);
 });
 
-test('gaps are read as written', () => {
+test('gaps are read as written', async () => {
   const gap = fc.oneof(fc.nat({ max: 20 }), fc.nat({ max: 100_000 }), fc.nat({ max: 2 ** 32 - 1 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(gap, { minLength: 1, maxLength: 50 }), fc.nat({ max: 2 ** 24 }), (gaps, others) => {
       const entries = gaps.length + others;
       const bounded = gaps.map((each) => each % (16 * (others + 1)));

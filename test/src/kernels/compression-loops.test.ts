@@ -78,12 +78,12 @@ const cases: Readonly<Record<string, (...operands: Operands) => [Iterable<number
 
 describe.each(['avx512', 'avx2', 'wasm'] as const)('%s', (build) => {
   test.each(Object.entries(cases))('%s matches JavaScript bit for bit', (_, compute) =>
-    withBuild(build, () => {
+    withBuild(build, async () => {
       const property = fc.property(floats, floats, factors, codebooks, (into, values, factor, codebook) => {
         const [actual, expected] = compute(into.slice(), values, factor, codebook);
         expect([...actual]).toEqual([...expected]);
       });
-      fc.assert(property, { examples: [[long(), long(), 0.1, Float32Array.of(-1, -0.25, 0.5)]] });
+      await fc.assert(property, { examples: [[long(), long(), 0.1, Float32Array.of(-1, -0.25, 0.5)]] });
     }),
   );
 

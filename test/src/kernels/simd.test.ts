@@ -26,13 +26,13 @@ const ties = fc
 test.each([
   ['bfloat16', 8, -133],
   ['float16', 11, -24],
-] as const)('rounds to the nearest %s, with ties to even', (precision, digits, minExponent) => {
+] as const)('rounds to the nearest %s, with ties to even', async (precision, digits, minExponent) => {
   const property = fc.property(fc.oneof(ties, fc.float({ min: -60_000, max: 60_000, noNaN: true })), (value) => {
     const values = Float32Array.of(1, value).subarray(1);
     roundTo(precision, values);
     expect(values[0]! + 0).toBe(reference(value, digits, minExponent) + 0);
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });
 
 test('the inlined module and the addons were built from the current source', () => {
@@ -93,7 +93,7 @@ test.each(LENGTHS)('computes %i next weights', (length) => {
   expect(weights.every((value, i) => Math.abs(value - expected(i)) < 1e-5)).toBe(true);
 });
 
-test('multiplies matrices of any shape, also if they are transposed', () => {
+test('multiplies matrices of any shape, also if they are transposed', async () => {
   const side = fc.integer({ min: 1, max: 80 });
   const property = fc.property(side, side, side, fc.boolean(), fc.boolean(), (rows, depth, columns, flipsA, flipsB) =>
     withWorkspace(() => {
@@ -108,10 +108,10 @@ test('multiplies matrices of any shape, also if they are transposed', () => {
       });
     }),
   );
-  fc.assert(property);
+  await fc.assert(property);
 });
 
-test('multiplies in int16 with an error that is relative to each row, whatever the memory held before', () => {
+test('multiplies in int16 with an error that is relative to each row, whatever the memory held before', async () => {
   const side = fc.integer({ min: 1, max: 80 });
   const property = fc.property(side, side, side, fc.boolean(), (rows, depth, columns, flips) => {
     withWorkspace(() => empty(256, 256).values.fill(Number.NaN));
@@ -129,7 +129,7 @@ test('multiplies in int16 with an error that is relative to each row, whatever t
       );
     });
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test('the longest sum of int16 products does not overflow', () =>

@@ -11,8 +11,8 @@ const value = fc.oneof(
 );
 const update = fc.record({ values: fc.array(value, { minLength: SIZE, maxLength: SIZE }), isDense: fc.boolean() });
 
-test('a sum with carries is exact beyond 32 bits, in any order', () => {
-  fc.assert(
+test('a sum with carries is exact beyond 32 bits, in any order', async () => {
+  await fc.assert(
     fc.property(fc.array(update, { minLength: 30, maxLength: 90 }), fc.constantFrom(1, -1), (updates, sign) => {
       const sumOf = (ordered: typeof updates) => {
         const sum = new ReplicatedSum(new Int32Array(SIZE), 1, true);

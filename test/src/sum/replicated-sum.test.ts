@@ -52,8 +52,8 @@ function deliver(sum: ReplicatedSum, updates: Update[][], order: number[]): void
   }
 }
 
-test('any order and repetition of the same updates gives the same bits', () => {
-  fc.assert(
+test('any order and repetition of the same updates gives the same bits', async () => {
+  await fc.assert(
     fc.property(
       start,
       history,
@@ -72,8 +72,8 @@ test('any order and repetition of the same updates gives the same bits', () => {
   );
 });
 
-test('merged updates of one origin are applied whole, and only if they are next in sequence', () => {
-  fc.assert(
+test('merged updates of one origin are applied whole, and only if they are next in sequence', async () => {
+  await fc.assert(
     fc.property(start, fc.array(dense, { minLength: 2, maxLength: 6 }), fc.nat(), (s, deltas, where) => {
       const single = new ReplicatedSum(s.slice(), HASH_SEED);
       deltas.forEach((delta, k) => single.apply({ origin: 'o', from: k, to: k + 1, delta }));
@@ -99,8 +99,8 @@ test('merged updates of one origin are applied whole, and only if they are next 
   );
 });
 
-test('the fingerprint is consistent at every step and detects a single flipped bit', () => {
-  fc.assert(
+test('the fingerprint is consistent at every step and detects a single flipped bit', async () => {
+  await fc.assert(
     fc.property(start, history, fc.nat(SIZE - 1), fc.nat(31), (s, updates, index, bit) => {
       const sum = new ReplicatedSum(s.slice(), HASH_SEED);
       expect(sum.isConsistent()).toBe(true);
@@ -114,9 +114,9 @@ test('the fingerprint is consistent at every step and detects a single flipped b
   );
 });
 
-test('the hash is linear, and both lanes depend on every entry', () => {
+test('the hash is linear, and both lanes depend on every entry', async () => {
   const hash = new LinearHash(HASH_SEED);
-  fc.assert(
+  await fc.assert(
     fc.property(start, start, (a, b) => {
       const both = a.map((value, i) => (value + b[i]!) | 0);
       expect(hash.ofVector(both)).toEqual(addFingerprints(hash.ofVector(a), hash.ofVector(b)));
@@ -124,7 +124,7 @@ test('the hash is linear, and both lanes depend on every entry', () => {
   );
   // Cover both cached and computed coefficients, on both sides of the cache limit.
   for (const offset of [0, 5, 2 ** 20 - 30, 2 ** 20 + 7]) {
-    fc.assert(
+    await fc.assert(
       fc.property(start, (values) => {
         const positions = Uint32Array.from(values, (_, k) => offset + k);
         const told = hash.ofDelta({ positions, offset: 0, values });

@@ -2,8 +2,8 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ENTRY_OVERHEAD_BYTES, UpdateLog } from '../../../src/sum/update-log.ts';
 
-test('eviction keeps the log within its limit and leaves no gaps above the floor of any origin', () => {
-  fc.assert(
+test('eviction keeps the log within its limit and leaves no gaps above the floor of any origin', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 10_000 }),
       fc.array(fc.tuple(fc.nat(3), fc.integer({ min: 1, max: 100 })), { maxLength: 300 }),
@@ -96,8 +96,8 @@ const changes = fc.array(
   { maxLength: 200 },
 );
 
-test('matches the reference implementation under any sequence of forgets and restarts', () => {
-  fc.assert(
+test('matches the reference implementation under any sequence of forgets and restarts', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1000, max: 20_000 }), changes, (maxBytes, steps) => {
       const log = new UpdateLog(maxBytes);
       const plain = new PlainLog(maxBytes);

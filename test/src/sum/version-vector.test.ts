@@ -11,11 +11,11 @@ test('classifies updates as next, covered, gap or straddling', () => {
   expect(vector.classify('other', 0, 1)).toBe('next');
 });
 
-test('covering is a partial order, and equality is covering both ways', () => {
+test('covering is a partial order, and equality is covering both ways', async () => {
   const vector = fc
     .array(fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.integer({ min: 1, max: 4 })))
     .map((entries) => new VersionVector(entries));
-  fc.assert(
+  await fc.assert(
     fc.property(vector, vector, (a, b) => {
       expect(a.equals(b)).toBe(JSON.stringify([...a.entries()].sort()) === JSON.stringify([...b.entries()].sort()));
       expect(a.equals(new VersionVector(a.entries()))).toBe(true);

@@ -6,7 +6,7 @@ import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 /** Returns how many of the promises have settled after the microtask queue drains. */
 async function over(...waits: Promise<void>[]): Promise<number> {
   let count = 0;
-  for (const wait of waits) wait.then(() => count++);
+  for (const wait of waits) void wait.then(() => count++);
   await new Promise((resolve) => setImmediate(resolve));
   return count;
 }

@@ -14,8 +14,8 @@ test('a seed gives these bits, on every platform and Node version', () => {
   expect(random.fork('shard').bits64().toString(16)).toMatchInlineSnapshot(`"fb6a970c60a6bf8"`);
 });
 
-test('a fork depends on the seed and the names alone, not on what was drawn before', () => {
-  fc.assert(
+test('a fork depends on the seed and the names alone, not on what was drawn before', async () => {
+  await fc.assert(
     fc.property(fc.string(), fc.array(fc.string(), { maxLength: 3 }), fc.nat({ max: 50 }), (seed, names, draws) => {
       const drawn = seededRandom(seed);
       for (let n = 0; n < draws; n++) drawn.uniform();

@@ -2,9 +2,9 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MAX_RATE_BUCKETS, RateLimit } from '../../../src/support/rate-limit.ts';
 
-test('allows at most the burst plus the sustained rate, and every request below that rate', () => {
+test('allows at most the burst plus the sustained rate, and every request below that rate', async () => {
   const rates = fc.record({ perSecond: fc.integer({ min: 1, max: 100 }), burst: fc.integer({ min: 1, max: 50 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(rates, fc.array(fc.integer({ min: 0, max: 2000 }), { maxLength: 200 }), (rate, waits) => {
       const limit = new RateLimit(rate);
       let nowMs = 1e6;

@@ -147,8 +147,8 @@ test("a manifest holds the code's checksum, and never takes or gives the code", 
   expect(() => parseManifest('manifest.json', JSON.stringify(manifest))).toThrow('code.source');
 });
 
-test('topK is exact', () => {
-  fc.assert(
+test('topK is exact', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 20_000 }), fc.double({ min: 0, max: 1.1, noNaN: true }), (size, density) => {
       const values = noise(size);
       const ranked = [...values.keys()].sort((a, b) => Math.abs(values[b]!) - Math.abs(values[a]!));

@@ -25,9 +25,9 @@ const refused = (action: () => unknown) => {
 };
 
 describe('framing', () => {
-  it('recovers the messages however the bytes are split', () => {
+  it('recovers the messages however the bytes are split', async () => {
     const lengths = fc.oneof(fc.integer({ min: 0, max: 300 }), fc.constantFrom(127, 128, 16_383, 16_384, 65_536));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(lengths, { maxLength: 8 }),
         fc.iterator(fc.integer({ min: 1, max: 9000 }), { minLength: Number.POSITIVE_INFINITY }),

@@ -4,9 +4,9 @@ import { MessageDecoder } from '../../../../protocols/transports/libp2p/framing.
 import { OutgoingQueue } from '../../../../protocols/transports/libp2p/outgoing-queue.ts';
 
 describe('an outgoing queue', () => {
-  it('preserves messages for any split into pieces and chunks', () => {
+  it('preserves messages for any split into pieces and chunks', async () => {
     const pieces = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(pieces, { maxLength: 8 }),
         fc.iterator(fc.integer({ min: 1, max: 400 }), { minLength: Number.POSITIVE_INFINITY }),

@@ -25,8 +25,8 @@ function fewestBytes(tensors: readonly (readonly Choice[])[], allowed: number): 
   return Math.min(...within.map(({ bytes, loss }) => bytes + fewestBytes(rest, allowed - loss)));
 }
 
-test('finds the smallest allocation within the allowed loss', () => {
-  fc.assert(
+test('finds the smallest allocation within the allowed loss', async () => {
+  await fc.assert(
     fc.property(fc.array(tensor, { maxLength: 4 }), (tensors) => {
       const { bytes, loss } = sums(tensors, allocate(tensors, ALLOWED));
       expect(loss).toBeLessThanOrEqual(ALLOWED);

@@ -96,7 +96,7 @@ const gradients = {
 
 it('Winograd convolution with bias and ReLU matches the cpu backend', async () => {
   await startBoth();
-  fc.assert(
+  await fc.assert(
     fc.property(tiled, ({ inputShape, filterShape, pad, seed }) => {
       expectSame(() => {
         const random = seededRandom(seed);
@@ -115,15 +115,15 @@ describe.each(Object.entries(gradients))(
   (_, gradient) => {
     beforeAll(startBoth);
 
-    it('matches the cpu backend for any shapes, strides and padding', () => {
-      fc.assert(
+    it('matches the cpu backend for any shapes, strides and padding', async () => {
+      await fc.assert(
         fc.property(problem, (given) => expectSame(() => gradient(given))),
         { numRuns: 100 },
       );
     });
 
-    it('matches the cpu backend with Winograd convolution', () => {
-      fc.assert(
+    it('matches the cpu backend with Winograd convolution', async () => {
+      await fc.assert(
         fc.property(tiled, (given) => expectSame(() => gradient(given))),
         { numRuns: 10 },
       );

@@ -40,8 +40,8 @@ function isTaken({ kind, shape, size, strides, padding, filters }: Problem): boo
 describe('layers for images on the wasm backend', () => {
   beforeAll(startBoth);
 
-  it('match the cpu backend or are rejected', () => {
-    fc.assert(
+  it('match the cpu backend or are rejected', async () => {
+    await fc.assert(
       fc.property(problem.filter(isTaken), ({ kind, shape, size, strides, padding, filters, seed }) =>
         expectSame(() => {
           const random = seededRandom(seed);

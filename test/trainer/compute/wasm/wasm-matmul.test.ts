@@ -40,8 +40,8 @@ function operands({ batch, rows, inner, columns, transposeA, transposeB, seed }:
 describe('matrix products of the wasm backend', () => {
   beforeAll(startBoth);
 
-  it('equal those of the cpu backend', () => {
-    fc.assert(
+  it('equal those of the cpu backend', async () => {
+    await fc.assert(
       fc.property(problem, (given) =>
         expectSame(() => {
           const { a, b } = operands(given);
@@ -52,10 +52,10 @@ describe('matrix products of the wasm backend', () => {
     );
   });
 
-  it('equal those of the cpu backend with fused bias and activation', () => {
+  it('equal those of the cpu backend with fused bias and activation', async () => {
     const plain = problem.filter(({ batch }) => batch[0]!.length === 0);
     const activations = fc.constantFrom('linear', 'relu', 'relu6', 'elu', 'sigmoid', 'leakyrelu');
-    fc.assert(
+    await fc.assert(
       fc.property(plain, activations, fc.boolean(), (given, activation, biased) =>
         expectSame(() => {
           const { a, b, bias } = operands(given);
@@ -74,11 +74,11 @@ describe('matrix products of the wasm backend', () => {
     );
   });
 
-  it('give the same Muon direction for any matrix shape', () => {
+  it('give the same Muon direction for any matrix shape', async () => {
     const sides = fc.tuple(fc.integer({ min: 1, max: 70 }), fc.integer({ min: 1, max: 70 }));
     // Five Newton-Schulz steps amplify a rounding error about 500 times if the matrix is nearly singular.
     const tolerance = 1e-3;
-    fc.assert(
+    await fc.assert(
       fc.property(sides, fc.nat(), (shape, seed) =>
         expectSame(() => orthogonalize(core, normalTensor([...shape], seededRandom(seed)) as core.Tensor2D), tolerance),
       ),

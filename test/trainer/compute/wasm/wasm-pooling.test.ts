@@ -43,8 +43,8 @@ const gradients = {
 describe.each(Object.entries(gradients))('the gradient of %s-pooling on the wasm backend', (_, gradient) => {
   beforeAll(startBoth);
 
-  it('equals that of the cpu backend', () => {
-    fc.assert(
+  it('equals that of the cpu backend', async () => {
+    await fc.assert(
       fc.property(problem, (given) =>
         expectSame(() => {
           const entries = normalTensor(given.shape, seededRandom(given.seed));

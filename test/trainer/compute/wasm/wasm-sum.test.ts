@@ -21,8 +21,8 @@ const problem = fc.array(fc.integer({ min: 1, max: 7 }), { minLength: 1, maxLeng
 describe('sums of the wasm backend', () => {
   beforeAll(startBoth);
 
-  it('equal those of the cpu backend over any axes', () => {
-    fc.assert(
+  it('equal those of the cpu backend over any axes', async () => {
+    await fc.assert(
       fc.property(problem, ({ shape, axes, keepDims, seed }) =>
         expectSame(() => sum(normalTensor(shape, seededRandom(seed)), axes ?? undefined, keepDims)),
       ),

@@ -21,8 +21,8 @@ describe('digitsDataset', () => {
     expect([digits.train.count, digits.test.count]).toEqual([20, 10]);
   });
 
-  it('gives the same bytes for the same seed, split and index, whatever was read before and however many there are', () => {
-    fc.assert(
+  it('gives the same bytes for the same seed, split and index, whatever was read before and however many there are', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 32 - 1 }), fc.array(fc.nat(49), { minLength: 1 }), (seed, order) => {
         const few = digitsDataset({ seed, train: 50, test: 50 });
         const many = digitsDataset({ seed, train: 73, test: 120 });
@@ -53,8 +53,8 @@ describe('digitsDataset', () => {
     expect(new Set(samples).size).toBe(400);
   });
 
-  it('has balanced labels at every count', () => {
-    fc.assert(
+  it('has balanced labels at every count', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 300 }), (count) => {
         const { labels } = digitsDataset({ seed: 5, train: count, test: 1 }).train;
         const counts = new Array<number>(10).fill(0);

@@ -19,9 +19,9 @@ function corruptField(content: Uint8Array, dimensions: 1 | 3): string {
 }
 
 describe('parseIdx', () => {
-  it('reads what was written, packed or not', () => {
+  it('reads what was written, packed or not', async () => {
     const side = fc.integer({ min: 1, max: 9 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.tuple(side, side, side),
         fc.iterator(fc.integer({ min: 0, max: 255 }), { minLength: Number.POSITIVE_INFINITY }),
@@ -122,11 +122,11 @@ describe('parseIdx', () => {
     expect(corruptField(bomb, 1)).toBe('gzip');
   });
 
-  it('never fails in another way on hostile bytes', () => {
+  it('never fails in another way on hostile bytes', async () => {
     const near = fc.tuple(fc.nat(15), fc.integer({ min: 0, max: 255 })).map(([at, value]) => {
       return idxBytes([1, 2, 2], Uint8Array.of(1, 2, 3, 4)).with(at, value);
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 64 }), near), (content) => {
         corruptField(content, 3);
         corruptField(content, 1);

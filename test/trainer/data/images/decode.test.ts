@@ -171,7 +171,7 @@ test('damaged files give an image or an error with a message', async () => {
       [6, 5, 4, 3, 2, 1],
     ]),
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...files), fc.nat(), fc.nat(255), fc.nat(), (file, at, value, end) => {
       const damaged = Uint8Array.from(file).with(at % file.length, value);
       try {

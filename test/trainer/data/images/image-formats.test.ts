@@ -86,7 +86,7 @@ test.each([
   expect(() => decode(Buffer.from(head, 'latin1'))).toThrow(`is ${format} file`);
 });
 
-test('a damaged file gives a complete image or a descriptive error', () => {
+test('a damaged file gives a complete image or a descriptive error', async () => {
   const files = fc.constantFrom(LOSSLESS_WEBP, LOSSY_WEBP, BMP, fixture('cmyk.jpg'));
   const outcome = (file: Uint8Array) => {
     try {
@@ -99,5 +99,5 @@ test('a damaged file gives a complete image or a descriptive error', () => {
   const property = fc.property(files, fc.nat(), fc.nat(255), (file, at, value) => {
     expect(outcome(Uint8Array.from(file).with(at % file.length, value))).toMatch(/^(is|says) /);
   });
-  fc.assert(property, { numRuns: 400, seed: 1 });
+  await fc.assert(property, { numRuns: 400, seed: 1 });
 });

@@ -15,7 +15,7 @@ test.each([
   [4, 2],
   [2, 3],
   [6, 4],
-])('rows of color type %i are restored as fast-png restores them', (type, channels) => {
+])('rows of color type %i are restored as fast-png restores them', async (type, channels) => {
   // Small bytes make ties between the neighbors likely.
   const bytes = fc.array(fc.oneof(fc.nat(2), fc.nat(255)), { minLength: LINE, maxLength: LINE });
   const property = fc.property(fc.array(fc.tuple(fc.nat(4), bytes), { minLength: 1 }), (rows) => {
@@ -24,7 +24,7 @@ test.each([
     const file = Buffer.concat([head, pngChunk('IDAT', deflateSync(filtered)), pngChunk('IEND', new Uint8Array())]);
     expect(unfiltered(filtered, rows.length, LINE, channels)).toEqual(decode(file).data);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test('an unknown filter gives no pixels', () => {

@@ -33,8 +33,8 @@ function draw(minibatches: Minibatches, samples: number, batch: number): number[
 }
 
 describe('Minibatches', () => {
-  it('can resume at any position', () => {
-    fc.assert(
+  it('can resume at any position', async () => {
+    await fc.assert(
       fc.property(fc.nat(200), (drawn) => {
         const shard = Uint32Array.from({ length: 17 }, (_, index) => index);
         const whole = draw(stream(shard, 1), 250, 1);
@@ -45,9 +45,9 @@ describe('Minibatches', () => {
     );
   });
 
-  it('visits every sample once per epoch, for any batch size', () => {
+  it('visits every sample once per epoch, for any batch size', async () => {
     const shards = fc.uniqueArray(fc.nat(99), { minLength: 1, maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(shards, fc.integer({ min: 1, max: 90 }), fc.nat(), (members, batch, seed) => {
         const shard = Uint32Array.from(members);
         const drawn = draw(stream(shard, batch, seed), 3 * shard.length, batch);

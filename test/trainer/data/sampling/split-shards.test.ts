@@ -16,14 +16,14 @@ function labelsOf(labels: Int32Array, shard: Uint32Array): Set<number> {
 const balanced = Int32Array.from({ length: 2000 }, (_, index) => index % 10);
 
 describe('shardIndices', () => {
-  it('assigns every sample to one peer, and leaves no peer empty', () => {
+  it('assigns every sample to one peer, and leaves no peer empty', async () => {
     const cases = fc.record({
       labels: fc.int32Array({ minLength: 1, maxLength: 400, min: 0, max: 12 }),
       peers: fc.integer({ min: 1, max: 40 }),
       labelsPerPeer: fc.option(fc.integer({ min: 1, max: 14 })),
       seed: fc.nat(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ labels, peers, labelsPerPeer, seed }) => {
         fc.pre(labels.length >= peers);
         const shards = allShards(labels, peers, labelsPerPeer, seed);
@@ -35,13 +35,13 @@ describe('shardIndices', () => {
     );
   });
 
-  it('respects labelsPerPeer if the peers can cover all labels', () => {
+  it('respects labelsPerPeer if the peers can cover all labels', async () => {
     const cases = fc.record({
       peers: fc.integer({ min: 1, max: 40 }),
       labelsPerPeer: fc.integer({ min: 1, max: 9 }),
       seed: fc.nat(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ peers, labelsPerPeer, seed }) => {
         fc.pre(peers * labelsPerPeer >= 10);
         for (const shard of allShards(balanced, peers, labelsPerPeer, seed)) {

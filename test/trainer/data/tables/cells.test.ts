@@ -67,7 +67,7 @@ it('recognizes missing values, with extra placeholders in numeric columns', () =
   expect(['0', 'no', 'a'].filter(isMissingNumber)).toEqual([]);
 });
 
-it('a time gives the same days as a number, in ISO format and in other formats', () => {
+it('a time gives the same days as a number, in ISO format and in other formats', async () => {
   const times = fc.date({ min: new Date('1000-01-01'), max: new Date('9999-12-31'), noInvalidDate: true });
   const property = fc.property(times, (time) => {
     const text = time.toISOString();
@@ -76,5 +76,5 @@ it('a time gives the same days as a number, in ISO format and in other formats',
     expect(date(text.slice(0, 10))).toBe(date(text.slice(0, 10).replaceAll('-', '/')));
     expect(daysAt(time.getTime())).toBe(date(text));
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });

@@ -7,7 +7,7 @@ import { RowSplitter } from '../../../../trainer/data/tables/row-splitter.ts';
 
 const textOf = (...pieces: string[]) => fc.string({ unit: fc.constantFrom(...pieces), maxLength: 24, size: 'max' });
 
-test('rows, cells and malformed quotes are those of Papa Parse', () => {
+test('rows, cells and malformed quotes are those of Papa Parse', async () => {
   const texts = textOf('a', 'é', '"', '""', '"a"', ',', ',', ' ', '\t', '\n', '\r', '\r\n');
   const delimiters = fc.record({
     separator: fc.constantFrom(',', ' ', '\t'),
@@ -27,10 +27,10 @@ test('rows, cells and malformed quotes are those of Papa Parse', () => {
       lines += cells.join('').split(newline).length;
     }
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });
 
-test('the key and the number of a cell agree with its text', () => {
+test('the key and the number of a cell agree with its text', async () => {
   const cell = fc.oneof(
     textOf('0', '1', '9', '12345', '.', ',', '-', ' ', 'e'),
     fc.double().map(String),
@@ -47,7 +47,7 @@ test('the key and the number of a cell agree with its text', () => {
       if (!Number.isNaN(number)) expect(number).toBe(parseCell(cells.textAt(row).trim(), format));
     }
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test('ordinary numbers are read without their texts', () => {

@@ -4,8 +4,8 @@ import { decodeFixed16, encodeFixed16 } from '../../../../trainer/formats/mur/si
 
 const entries = fc.array(fc.integer({ min: -32_767, max: 32_767 }), { minLength: 256, maxLength: 300 });
 
-test('multiples of a power of two round-trip exactly in half the bytes', () => {
-  fc.assert(
+test('multiples of a power of two round-trip exactly in half the bytes', async () => {
+  await fc.assert(
     fc.property(entries, fc.integer({ min: -110, max: 100 }), (multiples, exponent) => {
       const tensor = Float32Array.from([...multiples, 1], (multiple) => multiple * 2 ** exponent);
       const bytes = encodeFixed16(tensor)!;
