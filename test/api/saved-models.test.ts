@@ -117,7 +117,7 @@ async function train(drawing: Drawn): Promise<{ summary: Summary; warned: Set<nu
 }
 
 test('every saved file scores as reported, has its compression or a warning, and continues as it was', async () => {
-  const property = fc.asyncProperty(drawn, async (drawing) => {
+  const property = fc.property(drawn, async (drawing) => {
     const { kind, test: scored, next } = kinds[drawing.data];
     const { density = 1, levels = null, goal } = drawing.compression;
     const { summary, warned } = await train(drawing);

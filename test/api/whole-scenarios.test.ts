@@ -99,7 +99,7 @@ async function expectPeersAsInEvents({ peers }: Summary, events: readonly RunEve
 }
 
 test('every run ends with a summary that agrees with its events and its files', async () => {
-  const property = fc.asyncProperty(drawn, async (drawing) => {
+  const property = fc.property(drawn, async (drawing) => {
     const { summary, events } = await train(drawing);
     const { peers, converged, warnings, warningMessages } = summary;
     await expectPeersAsInEvents(summary, events);

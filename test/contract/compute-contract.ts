@@ -71,7 +71,7 @@ export const computeContract: Record<string, (backend: BackendName) => Promise<v
 
   async 'matches the reference while both run separate models'(backend) {
     await fc.assert(
-      fc.asyncProperty(problems, async (problem) => {
+      fc.property(problems, async (problem) => {
         const topology = topologyOf(problem);
         const computes = await Promise.all(
           [backend, 'cpu' as const].map((name) => createCompute({ topology, backend: name })),

@@ -53,6 +53,7 @@ function applied(entries: readonly LogEntry[]): ReplicatedSum {
 
 describe('a merged update', () => {
   test('equals the sum of its parts, and can be merged again', async () => {
+    let mergedAgain = 0;
     await fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 12, max: MAX_MERGED }), fc.nat({ max: 10 }), (seed, count, first) => {
         const random = seededRandom(seed);
@@ -73,10 +74,12 @@ describe('a merged update', () => {
         // If most updates are already merged, merging again may save nothing.
         const second = entries.slice(count >> 1);
         const again = mergeUpdates([half, ...second], context);
+        if (again !== null) mergedAgain++;
         expect(applied(again === null ? [half, ...second] : [again]).values).toEqual(alone.values);
       }),
       { numRuns: 30 },
     );
+    expect(mergedAgain).toBeGreaterThan(0);
   });
 
   test('has the metadata of the last update and the mean age of all', () => {

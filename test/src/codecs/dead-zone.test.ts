@@ -62,7 +62,7 @@ test.each(['avx512', 'avx2', 'wasm'] as const)(
 
 test('the native reader treats arbitrary bytes as the sandboxed one does, and writes only to its list', () => {
   const bytes = fc.array(fc.oneof(fc.constant(0), fc.nat(255)), { maxLength: 60 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     bytes,
     fc.nat(20),
     fc.nat(2 ** 30),

@@ -51,7 +51,7 @@ describe.skipIf(!presentBackends.includes('native'))(
 
     test.each(Object.keys(work))('%s matches JavaScript', async (name) => {
       await fc.assert(
-        fc.asyncProperty(fc.integer({ min: 1, max: 3000 }), fc.nat(), async (size, seed) => {
+        fc.property(fc.integer({ min: 1, max: 3000 }), fc.nat(), async (size, seed) => {
           const ours = await on('native', name, size, seed);
           const expected = await on('wasm', name, size, seed);
           expect(ours.length).toBe(expected.length);

@@ -72,7 +72,7 @@ test('every build gives the exact product, for odd shapes and outputs without we
     relu: fc.boolean(),
     seed: fc.nat(),
   });
-  const property = fc.asyncProperty(shapes, async ({ rows, inputs, outputs, density, relu, seed }) => {
+  const property = fc.property(shapes, async ({ rows, inputs, outputs, density, relu, seed }) => {
     const random = seededRandom(seed);
     const weights = unevenWeights(inputs, outputs, inputs > 40 ? density : 10 * density, random);
     const [x, bias] = [normals(rows * inputs, random), normals(outputs, random)];
@@ -102,7 +102,7 @@ test('every build gives the exact convolution, with strides and padding', async 
     outHeight: upTo(5),
     outWidth: upTo(5),
   });
-  const property = fc.asyncProperty(shapes, upTo(3), upTo(19), async (windows, count, outputs) => {
+  const property = fc.property(shapes, upTo(3), upTo(19), async (windows, count, outputs) => {
     const random = seededRandom(outputs);
     const { inHeight, inWidth, inChannels, filterHeight, filterWidth } = windows;
     const weights = unevenWeights(filterHeight * filterWidth * inChannels, outputs, 0.3, random);

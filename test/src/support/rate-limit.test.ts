@@ -4,18 +4,23 @@ import { MAX_RATE_BUCKETS, RateLimit } from '../../../src/support/rate-limit.ts'
 
 test('allows at most the burst plus the sustained rate, and every request below that rate', async () => {
   const rates = fc.record({ perSecond: fc.integer({ min: 1, max: 100 }), burst: fc.integer({ min: 1, max: 50 }) });
+  const pauses = fc.oneof({ arbitrary: fc.constant(0), weight: 9 }, fc.nat(2000));
   await fc.assert(
-    fc.property(rates, fc.array(fc.integer({ min: 0, max: 2000 }), { maxLength: 200 }), (rate, waits) => {
+    fc.property(rates, fc.array(pauses, { maxLength: 200 }), (rate, waits) => {
       const limit = new RateLimit(rate);
       let nowMs = 1e6;
-      let allowed = 0;
+      const allowedAt: number[] = [];
       for (const wait of waits) {
         nowMs += wait;
         const allows = limit.allows('a', nowMs);
-        if (allows) allowed++;
+        if (allows) allowedAt.push(nowMs);
         if (wait >= 1001 / rate.perSecond) expect(allows).toBe(true);
       }
-      expect(allowed).toBeLessThanOrEqual(rate.burst + ((nowMs - 1e6) * rate.perSecond) / 1000);
+      // The bound holds in every interval, so a long pause cannot save up more than one burst.
+      const excesses = allowedAt.flatMap((fromMs, first) =>
+        allowedAt.slice(first).map((toMs, later) => 1 + later - ((toMs - fromMs) * rate.perSecond) / 1000),
+      );
+      expect(Math.max(...excesses)).toBeLessThanOrEqual(rate.burst);
     }),
   );
 });

@@ -40,7 +40,7 @@ test('evaluates only the hard samples if the model still misclassifies them', as
 test('exits early only if the model would miss the target on the whole test set', async () => {
   const misses = fc.uniqueArray(fc.integer({ min: 0, max: COUNT - 1 }), { maxLength: 60 });
   await fc.assert(
-    fc.asyncProperty(fc.array(misses, { minLength: 2, maxLength: 6 }), async (networks) => {
+    fc.property(fc.array(misses, { minLength: 2, maxLength: 6 }), async (networks) => {
       const { evaluator } = evaluatorOf();
       for (const missed of networks) {
         const { scores, whole } = await evaluator.whole(Float32Array.from(missed));

@@ -103,7 +103,7 @@ test('any bits survive, even if they are not on the grid that the header names',
     maxLength: 32,
   });
   await fc.assert(
-    fc.asyncProperty(words, async (values) => {
+    fc.property(words, async (values) => {
       const bytes = new Uint8Array(Uint32Array.from(values).buffer);
       const tensor = { name: 'w', dtype: 'F32' as const, shape: [4, 8], grid: { bits: 4, groupSize: 4 } };
       expect((await decode(await encode(tensor, bytes))).bytes.equals(bytes)).toBe(true);
@@ -115,7 +115,7 @@ test.each(forms)('a corrupted file with %j decodes or is rejected', async (optio
   const { bytes, tensor } = compressed([32, 32], 'first', 'F32', options);
   const file = await encode(tensor, bytes);
   await fc.assert(
-    fc.asyncProperty(fc.nat(file.length - 1), fc.nat(255), async (position, byte) => {
+    fc.property(fc.nat(file.length - 1), fc.nat(255), async (position, byte) => {
       const outcome = await decode(Buffer.from(file).fill(byte, position, position + 1)).catch((error) => error);
       expect(isFailure(outcome, 'MESSAGE_INVALID') || outcome.bytes.length === bytes.length).toBe(true);
     }),

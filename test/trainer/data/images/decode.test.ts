@@ -174,14 +174,14 @@ test('damaged files give an image or an error with a message', async () => {
   await fc.assert(
     fc.property(fc.constantFrom(...files), fc.nat(), fc.nat(255), fc.nat(), (file, at, value, end) => {
       const damaged = Uint8Array.from(file).with(at % file.length, value);
+      let image: ReturnType<typeof decode>;
       try {
-        const { width, height, channels, pixels } = decode(
-          end % 3 === 0 ? damaged.subarray(0, end % file.length) : damaged,
-        );
-        expect(pixels.length).toBe(width * height * channels);
+        image = decode(end % 3 === 0 ? damaged.subarray(0, end % file.length) : damaged);
       } catch (error) {
         expect((error as Error).message).toMatch(/\w+ \w+/);
+        return;
       }
+      expect(image.pixels.length).toBe(image.width * image.height * image.channels);
     }),
   );
 });

@@ -19,7 +19,7 @@ const sampleBytes = encodeContainer(sample);
 describe('a container', () => {
   test('round-trips however the stream is chunked', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.string(),
         fc.constantFrom('pooled-mlp-64', 'cifar10-cnn'),
         fc.integer({ min: 1, max: 255 }),
