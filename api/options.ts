@@ -4,6 +4,7 @@ import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { backendNames } from '../src/config/backends.ts';
 import { check } from '../src/config/check.ts';
 import { MAX_PEERS } from '../src/config/swarm-config.ts';
+import { tryOrNull } from '../src/support/try-or-null.ts';
 
 const integer = (min: number, max: number) => z.number().int().min(min).max(max);
 const path = z.string().min(1).meta({ description: 'a path' });
@@ -95,10 +96,5 @@ export function checkString(name: string, value: unknown, hint: string): void {
 }
 
 function isAddress(text: string): boolean {
-  try {
-    multiaddr(toMultiaddr(text, 'address'));
-    return true;
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => multiaddr(toMultiaddr(text, 'address'))) !== null;
 }

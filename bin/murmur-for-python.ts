@@ -2,6 +2,7 @@
 import '../src/system/no-debugger.ts';
 import { CommanderError } from 'commander';
 import { guardOutput } from '../src/support/printable.ts';
+import { tryOrNull } from '../src/support/try-or-null.ts';
 import { printError } from './exit-status.ts';
 import { type CommandGroups, OTHERS, programFor } from './program.ts';
 import { runCommands } from './run-commands.ts';
@@ -45,11 +46,7 @@ The commands of the built-in trainer, such as murmur run, come with the npm pack
 function exitWithParent(): void {
   const parent = process.ppid;
   const check = () => {
-    try {
-      process.kill(parent, 0);
-    } catch {
-      process.exit(1);
-    }
+    if (!tryOrNull(() => process.kill(parent, 0))) process.exit(1);
   };
   setInterval(check, PARENT_POLL_MS).unref();
 }

@@ -1,4 +1,5 @@
 import { Packr } from 'msgpackr';
+import { tryOrNull } from '../src/support/try-or-null.ts';
 
 /** Plain msgpack, without msgpackr's records or references, so that any msgpack library can read the bytes. */
 const packr = new Packr({ useRecords: false, structuredClone: false });
@@ -88,11 +89,7 @@ const MAX_DEPTH = 3;
  */
 export function unpackTuple(bytes: Uint8Array, maxTokens: number): unknown[] | null {
   if (!isTuple(bytes, maxTokens)) return null;
-  try {
-    return packr.unpack(bytes);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => packr.unpack(bytes));
 }
 
 /** Validates the structure of `bytes`, stopping at the first invalid byte. */

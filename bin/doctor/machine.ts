@@ -85,9 +85,6 @@ async function freeDisk(check: string, folder: string): Promise<Finding> {
 
 /** Returns a program's output, or null if the program is missing or fails. */
 async function outputOf(tool: string, ...args: readonly string[]): Promise<string | null> {
-  try {
-    return (await run(tool, args, { timeout: TOOL_TIMEOUT_MS })).stdout.trim() || null;
-  } catch {
-    return null;
-  }
+  const result = await run(tool, args, { timeout: TOOL_TIMEOUT_MS }).catch(() => null);
+  return result?.stdout.trim() || null;
 }

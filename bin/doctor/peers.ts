@@ -7,6 +7,7 @@ import { keysDiffer } from '../../runner/keys/key-watch.ts';
 import { manifestDigest, manifestDigests } from '../../src/config/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { bad, type Finding, good, unknown } from './finding.ts';
@@ -89,12 +90,10 @@ function watchClockLead(network: Network, clock: Clock, manifest: Manifest): () 
   const heard = new AbortController();
   let leadMs: number | undefined;
   network.subscribe(statusTopic(manifestDigest(manifest)), (from, bytes) => {
-    try {
-      leadMs ??= clock.nowMs() - decodeStatus(bytes, from).sentAtMs;
-      heard.abort();
-    } catch {
-      // Ignore malformed status messages.
-    }
+    const status = tryOrNull(() => decodeStatus(bytes, from));
+    if (status === null) return;
+    leadMs ??= clock.nowMs() - status.sentAtMs;
+    heard.abort();
   });
   return async () => {
     await sleep(clock, STATUS_WITHIN_MS, heard.signal);

@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import { split } from 'shlex';
 import type { Mount } from '../../runner/scheduler/kubernetes/objects.ts';
 import { configError } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import { collect, parseCpus, parseGpus, parseMemory, parseRequeues } from '../flags.ts';
 
 const ENGINES = ['ssh', 'slurm', 'kubernetes'] as const;
@@ -92,12 +93,9 @@ function refuseOtherEngines(command: Command): void {
 
 function collectWords(text: string, before: readonly string[][] = []): string[][] {
   const hint = "write them as in a shell, such as --sbatch '--partition gpu --time 4:00:00'";
-  try {
-    const words = split(text);
-    if (words[0]?.startsWith('-') && !words.some((word) => word.includes('\n'))) return [...before, words];
-  } catch {
-    throw configError('--sbatch', 'a quote is not closed', hint);
-  }
+  const words = tryOrNull(() => split(text));
+  if (words === null) throw configError('--sbatch', 'a quote is not closed', hint);
+  if (words[0]?.startsWith('-') && !words.some((word) => word.includes('\n'))) return [...before, words];
   throw configError('--sbatch', `expected options on one line, got ${JSON.stringify(text)}`, hint);
 }
 

@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { createReadStream, readFileSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
 import type { BackendName } from '../../src/config/backends.ts';
 import { MurmurError } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { runTool } from './tool.ts';
 
@@ -94,20 +95,12 @@ export async function recordInstallation(folder: string, parts: readonly string[
 
 /** Whether a folder was built from these parts and its files still match their checksums. */
 export async function isInstalled(folder: string, parts: readonly string[]): Promise<boolean> {
-  const record = await readRecord(join(folder, RECORD));
+  const record = tryOrNull(() => recordSchema.parse(JSON.parse(readFileSync(join(folder, RECORD), 'utf8'))));
   if (record === null || record.parts.join() !== parts.join()) return false;
   for (const [file, sum] of Object.entries(record.files)) {
     if ((await sha256OfFile(join(folder, file)).catch(() => null)) !== sum) return false;
   }
   return true;
-}
-
-async function readRecord(path: string): Promise<z.infer<typeof recordSchema> | null> {
-  try {
-    return recordSchema.parse(JSON.parse(await readFile(path, 'utf8')));
-  } catch {
-    return null;
-  }
 }
 
 /** Returns a file's SHA-256 hash in hexadecimal. */

@@ -7,6 +7,7 @@ import { readLogs } from '../../runner/results/logs/merge-logs.ts';
 import { configError, MurmurError } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import { failureLine } from '../process/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../process/simulator-proxy.ts';
 import { type Copy, type CopyInit, startCopy } from '../script/copy.ts';
@@ -116,7 +117,7 @@ export class SimulatedCopy {
 
 /** Kills a process. On Linux, that includes descendants outside its group, such as the workers of torchrun. */
 function killTree(pid: number): void {
-  const children = childrenOf(pid);
+  const children = tryOrNull(() => childrenOf(pid)) ?? [];
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
@@ -126,12 +127,8 @@ function killTree(pid: number): void {
 }
 
 function childrenOf(pid: number): number[] {
-  try {
-    const lists = readdirSync(`/proc/${pid}/task`).map((task) =>
-      readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'),
-    );
-    return lists.flatMap((list) => list.match(/\d+/g) ?? []).map(Number);
-  } catch {
-    return [];
-  }
+  const lists = readdirSync(`/proc/${pid}/task`).map((task) =>
+    readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'),
+  );
+  return lists.flatMap((list) => list.match(/\d+/g) ?? []).map(Number);
 }

@@ -11,6 +11,7 @@ import { paths } from '../../protocols/network.ts';
 import { trafficKinds } from '../../protocols/traffic.ts';
 import { backendNames } from '../../src/config/backends.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 
 /** A string in a peer's event. The whole line is already limited in size. */
 const text = z.string().max(10_000);
@@ -215,9 +216,5 @@ export const peerEventSchema: z.ZodType<PeerEvent> = z.discriminatedUnion('type'
 
 /** Parses a line of a peer's output. Returns null if it is not a valid event. */
 export function parseEvent(line: string): PeerEvent | null {
-  try {
-    return peerEventSchema.safeParse(JSON.parse(line)).data ?? null;
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => peerEventSchema.safeParse(JSON.parse(line)).data) ?? null;
 }

@@ -2,6 +2,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { configError, isFailure, type MurmurError } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 
 /** A peer ID takes 53 bytes, and there are at most 4,096 peers. */
@@ -19,11 +20,9 @@ export async function allowedPeers(file: string): Promise<ReadonlySet<PeerName>>
   const names = lines.flatMap((line, index) => {
     if (line === '') return [];
     const name = line.split('/').at(-1)!;
-    try {
-      return peerIdFromString(name).toString();
-    } catch {
-      throw unusable(`line ${index + 1} of ${file} is not a peer ID`);
-    }
+    const id = tryOrNull(() => peerIdFromString(name));
+    if (id === null) throw unusable(`line ${index + 1} of ${file} is not a peer ID`);
+    return id.toString();
   });
   if (names.length === 0) throw unusable(`${file} lists no peers`);
   return new Set(names);

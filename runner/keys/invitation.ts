@@ -6,6 +6,7 @@ import { decodeTuple, hexField, listField } from '../../protocols/tuples.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { decodeText } from '../../src/support/decode-text.ts';
 import { configError } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
@@ -89,20 +90,16 @@ export async function readInvitation(
   if (schema === undefined) throw fail('comes from a newer version of murmur', 'upgrade this installation');
   const body = bodyIn(found[2]!);
   if (body === null) throw fail('is incomplete or mistyped');
-  const invitation = decodeInvitation(body, schema);
+  const invitation = tryOrNull(() => decodeInvitation(body, schema));
   if (invitation === null) throw fail('is not a valid invitation');
   const expiresAtMs = 1000 * (invitation.expiresAt ?? Number.POSITIVE_INFINITY);
   if (clock.nowMs() < expiresAtMs) return invitation;
   throw fail(`expired at ${new Date(expiresAtMs).toISOString().replace('.000', '')}`, 'ask for a new invitation');
 }
 
-function decodeInvitation(body: Uint8Array, schema: z.ZodType<Fields>): Invitation | null {
-  try {
-    const [key, digest, peers, join, relays, expiresAt] = decodeTuple('invitation', body, schema, MAX_BYTES);
-    return { key: Buffer.from(key, 'hex'), digest, peers, join, relays, expiresAt };
-  } catch {
-    return null;
-  }
+function decodeInvitation(body: Uint8Array, schema: z.ZodType<Fields>): Invitation {
+  const [key, digest, peers, join, relays, expiresAt] = decodeTuple('invitation', body, schema, MAX_BYTES);
+  return { key: Buffer.from(key, 'hex'), digest, peers, join, relays, expiresAt };
 }
 
 /** Hides any invitation in a message, in case the user passed one where something else was expected. */

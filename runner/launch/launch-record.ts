@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { configError } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import { namesIn, statsOf } from '../local/file-stamps.ts';
 import { withLock } from '../local/locks.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
@@ -113,12 +114,8 @@ export function peerCountOf(record: LaunchRecord): number {
 
 /** Returns the hosts as the record has them now, or none if it cannot be read. */
 export function recordedHosts(folder: string): SshRecord['hosts'] {
-  try {
-    const record = recordSchema.parse(jsonIn(readFileSync(join(folder, RECORD_FILE), 'utf8')));
-    return record.on === 'ssh' ? record.hosts : [];
-  } catch {
-    return [];
-  }
+  const record = tryOrNull(() => recordSchema.parse(jsonIn(readFileSync(join(folder, RECORD_FILE), 'utf8'))));
+  return record?.on === 'ssh' ? record.hosts : [];
 }
 
 /** Returns the working folder if it is that of a launch, or else the latest launch in `runs`. Throws CONFIG_INVALID. */
@@ -198,9 +195,5 @@ export function otherLauncher(folder: string): 'starting' | 'died' | null {
 }
 
 function isOtherProcess(pid: number): boolean {
-  try {
-    return pid > 0 && pid !== process.pid && process.kill(pid, 0);
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => pid > 0 && pid !== process.pid && process.kill(pid, 0)) ?? false;
 }

@@ -7,6 +7,7 @@ import ignore, { type Ignore } from 'ignore';
 import { detectEncoding } from '../../src/support/decode-text.ts';
 import { configError } from '../../src/support/errors.ts';
 import { formatBytes, formatCount } from '../../src/support/format.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import { packArchive } from './host/archive.ts';
 import { isEnvironment } from './host/working-copy.ts';
 import { HOSTS_FOLDER } from './launch.ts';
@@ -112,13 +113,10 @@ function folderTree(root: string): string[] {
 }
 
 function subfoldersOf(folder: string): string[] {
-  try {
-    return readdirSync(folder, { withFileTypes: true })
-      .flatMap((entry) => (entry.isDirectory() && !entry.name.startsWith('.') ? join(folder, entry.name) : []))
-      .filter((path) => !isEnvironment(path));
-  } catch {
-    return [];
-  }
+  const entries = tryOrNull(() => readdirSync(folder, { withFileTypes: true })) ?? [];
+  return entries
+    .flatMap((entry) => (entry.isDirectory() && !entry.name.startsWith('.') ? join(folder, entry.name) : []))
+    .filter((path) => !isEnvironment(path));
 }
 
 /** Returns the rules of the folders above, up to the root of the repository, or null outside of one. */

@@ -1,5 +1,6 @@
 import { readdirSync, type Stats, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 
 /** Checking more files would delay every run by many seconds. */
 export const MAX_STAMPED_FILES = 200_000;
@@ -32,17 +33,9 @@ export function fileStamps(
 
 /** Returns null for whatever is not a readable path. */
 export function statsOf(path: string): Stats | null {
-  try {
-    return statSync(path);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => statSync(path));
 }
 
 export function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder).sort();
-  } catch {
-    return [];
-  }
+  return tryOrNull(() => readdirSync(folder).sort()) ?? [];
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { configError } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 
 /** The default port of a host's first peer. Its other peers use the following ports. */
 export const FIRST_PORT = 4001;
@@ -141,13 +142,9 @@ function hydraControlPort(): string | null {
 function slurmTaskVariables(env: Environment): string[] | null {
   const pid = numberIn(env, 'SLURM_TASK_PID');
   if (pid === null) return null;
-  try {
-    const variables = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0');
-    // In a container, or on another node, this ID belongs to an unrelated process.
-    return variables.includes(`SLURM_TASK_PID=${pid}`) ? variables : null;
-  } catch {
-    return null;
-  }
+  const variables = tryOrNull(() => readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0'));
+  // In a container, or on another node, this ID belongs to an unrelated process.
+  return variables?.includes(`SLURM_TASK_PID=${pid}`) ? variables : null;
 }
 
 /**

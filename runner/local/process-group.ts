@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import type { Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { configError } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import type { ProcessEnd } from '../events/run-metrics.ts';
 import type { SupervisedProcess } from './supervisor.ts';
 
@@ -71,11 +72,7 @@ export class ProcessGroup implements SupervisedProcess {
   signal(signal: NodeJS.Signals | 0): boolean {
     // Once the group is gone, the system may reuse its ID.
     if (!ProcessGroup.#live.has(this)) return false;
-    try {
-      return HAS_GROUPS ? process.kill(-this.pid, signal) : this.#child.kill(signal);
-    } catch {
-      return false;
-    }
+    return tryOrNull(() => (HAS_GROUPS ? process.kill(-this.pid, signal) : this.#child.kill(signal))) ?? false;
   }
 
   async #awaitEnd(lingerMs: number): Promise<ProcessEnd> {

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import { type Clock, sleep } from '../../src/system/clock.ts';
 import { RESTARTS_VARIABLE, STARTING_VARIABLE } from '../../src/system/supervision.ts';
 import type { RunnerEvent } from '../events/event-sink.ts';
@@ -76,7 +77,8 @@ export class Supervisor<Exit extends ProcessEnd = ProcessEnd> {
       errors.push(error);
       stop();
     };
-    this.#marker = createMarker();
+    // Without a writable temporary folder, peers wait for each other only until their usual timeout.
+    this.#marker = tryOrNull(() => mkdtempSync(join(tmpdir(), 'murmur-starting-')));
     if (signal.aborted) stop();
     signal.addEventListener('abort', stop);
     await Promise.all(this.#workload.processes.map((shards) => this.#supervise(shards).catch(fail)));
@@ -143,14 +145,5 @@ export class Supervisor<Exit extends ProcessEnd = ProcessEnd> {
     const child = await this.#workload.start(attempt);
     this.#running.set(child, attempt);
     return child;
-  }
-}
-
-/** Returns null without a writable temporary folder. Peers then wait for each other only until their usual timeout. */
-function createMarker(): string | null {
-  try {
-    return mkdtempSync(join(tmpdir(), 'murmur-starting-'));
-  } catch {
-    return null;
   }
 }

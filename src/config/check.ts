@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { MurmurError } from '../support/errors.ts';
 import { formatCount } from '../support/format.ts';
 import { nearest } from '../support/nearest-name.ts';
+import { tryOrNull } from '../support/try-or-null.ts';
 
 /** The subset of JSON Schema that our schemas produce. Error messages and the reference are generated from it. */
 export interface SchemaNode {
@@ -155,18 +156,10 @@ function bounds(node: SchemaNode): string {
   return parts.length > 0 ? ` ${parts.join(' and ')}` : '';
 }
 
-/** Returns undefined for values that JSON cannot represent, such as cycles and BigInts. */
-function jsonOf(value: unknown): string | undefined {
-  try {
-    return JSON.stringify(value);
-  } catch {
-    return undefined;
-  }
-}
-
 function shown(value: unknown): string {
   if (value === undefined) return 'nothing';
-  const text = jsonOf(value) ?? typeof value;
+  // JSON cannot represent some values, such as cycles and BigInts.
+  const text = tryOrNull(() => JSON.stringify(value)) ?? typeof value;
   return text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH)}...` : text;
 }
 

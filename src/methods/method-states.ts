@@ -3,6 +3,7 @@ import { Deserializer, Serializer } from 'node:v8';
 import * as z from 'zod';
 import { configError, MurmurError } from '../support/errors.ts';
 import { positionOf, resumedAt } from '../support/random.ts';
+import { tryOrNull } from '../support/try-or-null.ts';
 import type { StatefulContext } from './definitions.ts';
 
 /** What a method keeps for one array between its calls. */
@@ -68,12 +69,8 @@ export function saveSlots(slots: readonly MethodSlot[]): Uint8Array {
 export function loadSlots(slots: readonly MethodSlot[], bytes: Uint8Array): void {
   const invalid = (problem: string) =>
     new MurmurError({ code: 'MESSAGE_INVALID', message: 'outer optimizer', field: 'state', problem });
-  let saved: SavedSlot[];
-  try {
-    saved = z.array(slotSchema).length(slots.length).parse(deserialize(bytes));
-  } catch {
-    throw invalid('is corrupt');
-  }
+  const saved = tryOrNull(() => z.array(slotSchema).length(slots.length).parse(deserialize(bytes)));
+  if (saved === null) throw invalid('is corrupt');
   if (!slots.every(({ context }, index) => fits(saved[index]!.state, context.state)))
     throw invalid('does not have the form that createState returns');
   for (const [index, slot] of slots.entries()) resume(slot, saved[index]!);
@@ -105,11 +102,7 @@ function serializeStates(saved: unknown): Uint8Array {
 
 /** Whether a checkpoint gives this value back unchanged. It would lose a function, or the class of an object. */
 export function isStorable(state: unknown): boolean {
-  try {
-    return isDeepStrictEqual(deserialize(serialize(state)), state);
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => isDeepStrictEqual(deserialize(serialize(state)), state)) ?? false;
 }
 
 /** Unlike `v8.serialize`, this keeps views of one buffer together. Later versions of Node.js can read the result. */

@@ -4,6 +4,7 @@ import { accessSync, type BigIntStats, constants, fstatSync, statSync } from 'no
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { configError, MurmurError } from '../support/errors.ts';
+import { tryOrNull } from '../support/try-or-null.ts';
 import { backUpFile, backUpTogether, hashOfFile } from './backup.ts';
 import { DRAFT_PREFIX } from './disk.ts';
 import { explainWriteError } from './write-errors.ts';
@@ -87,9 +88,7 @@ export function writeFailure(error: unknown, path: string, field: string): unkno
 }
 
 function statsOf(file: string | number): BigIntStats | null {
-  try {
-    return typeof file === 'number' ? fstatSync(file, { bigint: true }) : statSync(file, { bigint: true });
-  } catch {
-    return null;
-  }
+  return tryOrNull(() =>
+    typeof file === 'number' ? fstatSync(file, { bigint: true }) : statSync(file, { bigint: true }),
+  );
 }

@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { MAX_PEERS } from '../../../src/config/swarm-config.ts';
 import { detectEncoding, ENCODING_HEAD_BYTES } from '../../../src/support/decode-text.ts';
 import { countProgress } from '../../../src/support/progress.ts';
+import { tryOrNull } from '../../../src/support/try-or-null.ts';
 import { parseEvent } from '../../events/event-schema.ts';
 import { LineSplitter } from '../../local/line-splitter.ts';
 import { MAX_LINE_BYTES } from '../../local/supervised-peer.ts';
@@ -101,11 +102,7 @@ export function indexIn(line: string): number | null {
 
 /** Parses a line of JSON, or returns null if it is invalid. */
 export function jsonIn(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => JSON.parse(line));
 }
 
 /** Yields a text file as UTF-8 chunks. The file may be gzipped, be in UTF-16 or have a byte-order mark. */

@@ -1,6 +1,7 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { tryOrNull } from '../../../src/support/try-or-null.ts';
 import { namesIn } from '../../local/file-stamps.ts';
 import { MARKERS, type TaskJob } from './task-job.ts';
 
@@ -102,11 +103,8 @@ export class TaskBoard {
   /** Returns null if the file does not exist, is being written, or cannot be read at the moment. */
   #stateInFile(rank: number): StampedState | null {
     const file = this.#fileOf(rank);
-    try {
-      return { ...stateSchema.parse(JSON.parse(readFileSync(file, 'utf8'))), writtenAtMs: statSync(file).mtimeMs };
-    } catch {
-      return null;
-    }
+    const read = () => stateSchema.parse(JSON.parse(readFileSync(file, 'utf8')));
+    return tryOrNull(() => ({ ...read(), writtenAtMs: statSync(file).mtimeMs }));
   }
 
   #fileOf(rank: number): string {

@@ -7,6 +7,7 @@ import { closeSync, existsSync, fsyncSync, openSync, readFileSync, rmSync, statS
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { tryOrNull } from '../../../src/support/try-or-null.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { Journal } from '../../launch/host/journal.ts';
 import { prefixOf } from '../../launch/host/journaled-peer.ts';
@@ -62,11 +63,7 @@ function poll(): void {
 
 /** A file that cannot be read, as after a Kerberos ticket has expired, does not count. */
 function isDeleted(file: string): boolean {
-  try {
-    return statSync(file, { throwIfNoEntry: false }) === undefined;
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => statSync(file, { throwIfNoEntry: false }) === undefined) ?? false;
 }
 
 function beat(): void {

@@ -1,3 +1,5 @@
+import { tryOrNull } from '../../support/try-or-null.ts';
+
 /** Strings, punctuation, and everything else, such as a number. */
 const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 /** Python writes these, although JSON has no such numbers. */
@@ -31,10 +33,6 @@ export function withJsonMember(text: string, key: string, value: object): string
 }
 
 function isObject(text: string): boolean {
-  try {
-    JSON.parse(text.replace(TOKENS, (token) => (NON_FINITE.test(token) ? '0' : token)));
-    return text.trimStart().startsWith('{');
-  } catch {
-    return false;
-  }
+  const json = text.replace(TOKENS, (token) => (NON_FINITE.test(token) ? '0' : token));
+  return text.trimStart().startsWith('{') && tryOrNull(() => JSON.parse(json)) !== null;
 }

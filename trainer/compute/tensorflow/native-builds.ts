@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { tryOrNull } from '../../../src/support/try-or-null.ts';
 
 interface NativeBuild {
   readonly packageName: string;
@@ -37,11 +38,7 @@ export function locatePackage(packageName: string, folder: string | null): strin
 
 /** Returns a package's entry file as resolved from the module at `from`, or null if it is not installed. */
 function resolvePackage(packageName: string, from: string): string | null {
-  try {
-    return createRequire(from).resolve(packageName);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => createRequire(from).resolve(packageName));
 }
 
 /** Both packages register with TensorFlow.js under this name. */

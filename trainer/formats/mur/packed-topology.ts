@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { invalidContainer } from '../../../src/formats/mur/format.ts';
+import { tryOrNull } from '../../../src/support/try-or-null.ts';
 import { MAX_LAYERS } from '../../models/layer-graph.ts';
 import { type ModelNode, type ModelSpec, modelSpecOf, specifyGraph, type Topology } from '../../models/model-spec.ts';
 
@@ -124,13 +125,9 @@ function withDefaults(layer: ModelNode['layer'], settings: object, [shape, ...ot
 }
 
 function listOf(text: string): unknown[] {
-  try {
-    const value: unknown = JSON.parse(text);
-    // Check the length first. Validation would otherwise report an issue for each item of a huge malicious list.
-    if (Array.isArray(value) && value.length <= MAX_LAYERS) return value;
-  } catch {
-    // Fall through to the error below.
-  }
+  const value: unknown = tryOrNull(() => JSON.parse(text));
+  // Check the length first. Validation would otherwise report an issue for each item of a huge malicious list.
+  if (Array.isArray(value) && value.length <= MAX_LAYERS) return value;
   throw invalidContainer('topology', 'is not a valid list of layers');
 }
 

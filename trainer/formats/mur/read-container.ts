@@ -18,6 +18,7 @@ import { versionOf } from '../../../src/formats/mur/signature.ts';
 import { areFinite } from '../../../src/sum/fixed-point.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { countProgress } from '../../../src/support/progress.ts';
+import { tryOrNull } from '../../../src/support/try-or-null.ts';
 import type { ModelSpec } from '../../models/model-spec.ts';
 import type { Container } from './container.ts';
 import { MAX_TOPOLOGY_BYTES, unpackTopology } from './packed-topology.ts';
@@ -142,11 +143,7 @@ function codebookOf(bytes: Uint8Array): Float32Array {
 }
 
 function textOf(bytes: Uint8Array): string {
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-    if (text !== '') return text;
-  } catch {
-    // Fall through to the error below.
-  }
+  const text = tryOrNull(() => new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+  if (text) return text;
   throw invalidContainer('model name', 'is empty or not valid UTF-8');
 }
