@@ -27,20 +27,16 @@ export async function run(
   if (script !== null) return runCommand(script, options);
   const resolved = await scenarioOf(scenario as ScenarioSource, options);
   if (options.signal?.aborted) throw new AbortError(options.signal.reason);
-  const events = guardCallback(options.onEvent, options.signal);
-  try {
-    const { ending, summary, folder, missing } = await runScenario(
-      { ...libraryComponents(options.progress, events.signal), onEvent: events.call },
-      resolved,
-      { out: options.out ?? 'runs', working: process.cwd() },
-    );
-    events.rethrow();
-    if (ending.kind === 'failed') throw ending.error;
-    const result = withAbsoluteFiles(summary, folder);
-    if (ending.kind === 'interrupted') throw new AbortError(events.signal.reason, result);
-    if (missing !== null) throw missing;
-    return result;
-  } finally {
-    events.stop();
-  }
+  using events = guardCallback(options.onEvent, options.signal);
+  const { ending, summary, folder, missing } = await runScenario(
+    { ...libraryComponents(options.progress, events.signal), onEvent: events.call },
+    resolved,
+    { out: options.out ?? 'runs', working: process.cwd() },
+  );
+  events.rethrow();
+  if (ending.kind === 'failed') throw ending.error;
+  const result = withAbsoluteFiles(summary, folder);
+  if (ending.kind === 'interrupted') throw new AbortError(events.signal.reason, result);
+  if (missing !== null) throw missing;
+  return result;
 }

@@ -43,28 +43,24 @@ export function scriptComponents(progress: RunOptions['progress'], signal: Abort
 
 export async function runCommand(definition: ScriptScenarioDefinition, options: RunOptions): Promise<OwnLoopSummary> {
   const scenario = resolveScriptScenario({ ...definition, ...given({ mode: options.mode }) });
-  const events = guardCallback(options.onEvent, options.signal);
+  using events = guardCallback(options.onEvent, options.signal);
   const throwIfStopped = () => {
     events.rethrow();
     if (events.signal.aborted) throw new AbortError(events.signal.reason);
   };
-  try {
-    throwIfStopped();
-    const components = { ...scriptComponents(options.progress, events.signal), onEvent: events.call };
-    const ran = runScript(components, scenario, options.out ?? 'runs');
-    const { summary, metrics, problem } = await ran
-      .then((run) => reportScript(run, scenario.target))
-      .finally(throwIfStopped);
-    if (problem !== null)
-      throw new MurmurError({
-        code: 'PEER_FAILED',
-        peer: summary.scenario,
-        problem,
-        hint: `the results are in ${(await ran).folder.path}`,
-      });
-    if (scenario.target !== null) requireLogged(scenario.target, metrics);
-    return summary;
-  } finally {
-    events.stop();
-  }
+  throwIfStopped();
+  const components = { ...scriptComponents(options.progress, events.signal), onEvent: events.call };
+  const ran = runScript(components, scenario, options.out ?? 'runs');
+  const { summary, metrics, problem } = await ran
+    .then((run) => reportScript(run, scenario.target))
+    .finally(throwIfStopped);
+  if (problem !== null)
+    throw new MurmurError({
+      code: 'PEER_FAILED',
+      peer: summary.scenario,
+      problem,
+      hint: `the results are in ${(await ran).folder.path}`,
+    });
+  if (scenario.target !== null) requireLogged(scenario.target, metrics);
+  return summary;
 }

@@ -27,14 +27,14 @@ export function libraryComponents(progress: ProgressOutput | undefined, interrup
   };
 }
 
-export interface GuardedCallback<T> {
+export interface GuardedCallback<T> extends Disposable {
   /** Calls the callback, and never throws. */
   readonly call: (value: T) => void;
   /** Aborts when the caller's signal does, when the callback throws, or on `stop`. */
   readonly signal: AbortSignal;
   /** Throws the callback's error, if it threw one. */
   rethrow(): void;
-  /** Aborts `signal` and detaches from the caller's signal. */
+  /** Aborts `signal` and detaches from the caller's signal, as disposing of it does. */
   stop(): void;
 }
 
@@ -67,6 +67,7 @@ export function guardCallback<T>(callback?: (value: T) => unknown, signal?: Abor
       if (failure !== null) throw failure.error;
     },
     stop,
+    [Symbol.dispose]: stop,
   };
 }
 

@@ -41,8 +41,8 @@ export const setupCommand = new Command('setup')
 async function setUpKernels({ check: onlyCheck }: SetupFlags): Promise<void> {
   const folder = fileURLToPath(new URL('../trainer/compute/kernels', import.meta.url));
   if (!onlyCheck && !(await hasNativeKernels(folder))) {
-    const { signal, release } = stopOnSignals();
-    await buildNativeKernels(folder, process.env, signal).finally(release);
+    using stop = stopOnSignals();
+    await buildNativeKernels(folder, process.env, stop.signal);
   }
   await check('native');
 }
@@ -52,19 +52,17 @@ type InstalledBackend = NativeBackend | 'webgpu';
 
 /** Returns false if the user interrupted the installation. */
 async function install(backend: InstalledBackend): Promise<boolean> {
-  const { signal, release } = stopOnSignals();
+  using stop = stopOnSignals();
   try {
     const platform = `${process.platform}-${process.arch}`;
-    const around = { clock: systemClock, platform, print, signal };
+    const around = { clock: systemClock, platform, print, signal: stop.signal };
     if (backend === 'webgpu') await installWebGpu(around, tensorflowFolder());
     else await installTensorFlow({ ...around, env: process.env }, backend, tensorflowFolder());
     return true;
   } catch (error) {
-    if (!signal.aborted) throw error;
+    if (!stop.signal.aborted) throw error;
     process.stderr.write('murmur: interrupted; run the same command again to continue\n');
     return false;
-  } finally {
-    release();
   }
 }
 

@@ -32,15 +32,8 @@ const DEVICE_HINT = 'update the driver, or use another backend';
 
 /** Measures the training speed of each backend in turn. */
 export async function* backendFindings(clock: Clock): AsyncIterable<Finding> {
-  const showOtherGpus = setTensorFlowEnvironment();
-  try {
-    yield* measureBackends(clock);
-  } finally {
-    showOtherGpus();
-  }
-}
-
-async function* measureBackends(clock: Clock): AsyncIterable<Finding> {
+  using cleanup = new DisposableStack();
+  cleanup.defer(setTensorFlowEnvironment());
   for (const backend of backendNames) {
     const check = `backend ${backend}`;
     const unsupported = backend === 'tensorflow-gpu' ? unsupportedGpuError() : null;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, readFileSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
@@ -37,14 +37,10 @@ export async function install(
   if (!(await isInstalled(place, parts))) {
     await makeFolder(root);
     await removeAbandoned(root, clock.nowMs() - ABANDONED_MS);
-    const draft = await mkdtemp(join(root, DRAFT_PREFIX));
-    try {
-      await recordInstallation(draft, parts, await fill(draft));
-      await rm(place, { recursive: true, force: true });
-      await rename(draft, place);
-    } finally {
-      await rm(draft, { recursive: true, force: true });
-    }
+    await using draft = await mkdtempDisposable(join(root, DRAFT_PREFIX));
+    await recordInstallation(draft.path, parts, await fill(draft.path));
+    await rm(place, { recursive: true, force: true });
+    await rename(draft.path, place);
   }
   print(`installed in ${place}`);
 }

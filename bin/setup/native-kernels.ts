@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rename, rm, stat } from 'node:fs/promises';
+import { mkdtempDisposable, readdir, rename, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { MurmurError } from '../../src/support/errors.ts';
@@ -38,7 +38,7 @@ export async function hasNativeKernels(folder: string): Promise<boolean> {
 export async function buildNativeKernels(folder: string, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<void> {
   const tool = { ...compiler(env), backend: 'native' as const };
   const { include_dir: headers } = createRequire(import.meta.url)('node-api-headers') as { include_dir: string };
-  const draft = await mkdtemp(join(folder, '.draft-')).catch((error: NodeJS.ErrnoException) => {
+  await using draft = await mkdtempDisposable(join(folder, '.draft-')).catch((error: NodeJS.ErrnoException) => {
     const problem = `cannot write into ${folder} (${error.code})`;
     const hint = 'run this as the user who installed murmuration';
     throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: 'native', problem, hint });
@@ -54,22 +54,18 @@ export async function buildNativeKernels(folder: string, env: NodeJS.ProcessEnv,
     `-I${headers}`,
   ];
   const compile = (...args: string[]) => runTool(tool, [...shared, ...args], folder, signal);
-  try {
-    const names = process.arch === 'x64' ? Object.keys(instructionSets) : ['plain'];
-    const compiled = names.map(async (name) => {
-      const { lanes, rows, flags } = instructionSets[name]!;
-      const settings = [`-DKERNEL_SET=${name}`, `-DLANES=${lanes}`, `-DTILE_ROWS=${rows}`];
-      const object = join(draft, `${name}.o`);
-      await compile(...flags, ALWAYS_FUSE, ...settings, '-c', 'addon.cc', '-o', object);
-      return object;
-    });
-    const objects = await Promise.all(compiled);
-    const whole = join(draft, 'whole.node');
-    const alone = process.platform === 'darwin' ? ['-undefined', 'dynamic_lookup'] : ['-nostdlib'];
-    const ending = process.platform === 'darwin' ? [] : ['-lgcc'];
-    await compile('-shared', '-s', ...alone, 'module.cc', ...objects, ...ending, '-o', whole);
-    await rename(whole, join(folder, nativeKernelsFile()));
-  } finally {
-    await rm(draft, { recursive: true, force: true });
-  }
+  const names = process.arch === 'x64' ? Object.keys(instructionSets) : ['plain'];
+  const compiled = names.map(async (name) => {
+    const { lanes, rows, flags } = instructionSets[name]!;
+    const settings = [`-DKERNEL_SET=${name}`, `-DLANES=${lanes}`, `-DTILE_ROWS=${rows}`];
+    const object = join(draft.path, `${name}.o`);
+    await compile(...flags, ALWAYS_FUSE, ...settings, '-c', 'addon.cc', '-o', object);
+    return object;
+  });
+  const objects = await Promise.all(compiled);
+  const whole = join(draft.path, 'whole.node');
+  const alone = process.platform === 'darwin' ? ['-undefined', 'dynamic_lookup'] : ['-nostdlib'];
+  const ending = process.platform === 'darwin' ? [] : ['-lgcc'];
+  await compile('-shared', '-s', ...alone, 'module.cc', ...objects, ...ending, '-o', whole);
+  await rename(whole, join(folder, nativeKernelsFile()));
 }

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
@@ -73,14 +74,9 @@ class SnapshotFetch {
     const canceled = streamClosed(source, 'the snapshot transfer was canceled');
     if (signal.aborted) throw canceled;
     const aborted = Promise.withResolvers<never>();
-    const onAbort = () => aborted.reject(canceled);
-    signal.addEventListener('abort', onAbort, { once: true });
-    try {
-      const options = { maxMessageBytes: MAX_HEAD_BYTES, signal };
-      return await Promise.race([aborted.promise, this.#network.open(source, SNAPSHOT_PROTOCOL, options)]);
-    } finally {
-      signal.removeEventListener('abort', onAbort);
-    }
+    using _ = addAbortListener(signal, () => aborted.reject(canceled));
+    const options = { maxMessageBytes: MAX_HEAD_BYTES, signal };
+    return await Promise.race([aborted.promise, this.#network.open(source, SNAPSHOT_PROTOCOL, options)]);
   }
 
   async #receive(channel: Channel): Promise<FetchedSnapshot | null> {

@@ -1,8 +1,10 @@
 /** Compares two copies of a data set on different machines, and reads only a bounded sample of each. */
+
 import { createHash } from 'node:crypto';
-import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs';
+import { fstatSync, readdirSync, readSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { formatQuantity } from '../../src/support/format.ts';
+import { openFile } from '../../src/system/open-file.ts';
 import { statsOf } from './file-stamps.ts';
 
 const MAX_SAMPLED_FILES = 1_000;
@@ -57,20 +59,17 @@ function digestOfNames(names: readonly string[]): string {
 /** Returns an empty string if the file cannot be read. */
 function digestOf(file: string, sampledFiles: number): string {
   if (!statsOf(file)?.isFile()) return '';
-  let descriptor: number | undefined;
   try {
-    descriptor = openSync(file, 'r');
-    const { size } = fstatSync(descriptor);
+    using opened = openFile(file);
+    const { size } = fstatSync(opened.fd);
     const block = Buffer.alloc(Math.ceil(Math.min(size, MAX_READ_BYTES / sampledFiles) / BLOCKS));
     const hash = createHash('sha256').update(`${size}`);
     for (let k = 0; k < BLOCKS; k++) {
       const position = Math.floor((k * (size - block.length)) / (BLOCKS - 1));
-      hash.update(block.subarray(0, readSync(descriptor, block, 0, block.length, position)));
+      hash.update(block.subarray(0, readSync(opened.fd, block, 0, block.length, position)));
     }
     return hash.digest('base64');
   } catch {
     return '';
-  } finally {
-    if (descriptor !== undefined) closeSync(descriptor);
   }
 }

@@ -1,4 +1,5 @@
-import { closeSync, openSync, readSync } from 'node:fs';
+import { readSync } from 'node:fs';
+import { openFile } from '../../src/system/open-file.ts';
 import { statsOf } from './file-stamps.ts';
 import { LineSplitter } from './line-splitter.ts';
 import { MAX_LINE_BYTES } from './supervised-peer.ts';
@@ -21,15 +22,11 @@ export class FileTail {
   poll(): void {
     const size = statsOf(this.path)?.size ?? 0;
     if (size <= this.offset) return;
-    const descriptor = openSync(this.path, 'r');
-    try {
-      for (let bytes = 1; bytes > 0 && this.offset < size; this.offset += bytes) {
-        const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, size - this.offset));
-        bytes = readSync(descriptor, chunk, 0, chunk.length, this.offset);
-        this.#lines.push(chunk.subarray(0, bytes));
-      }
-    } finally {
-      closeSync(descriptor);
+    using file = openFile(this.path);
+    for (let bytes = 1; bytes > 0 && this.offset < size; this.offset += bytes) {
+      const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, size - this.offset));
+      bytes = readSync(file.fd, chunk, 0, chunk.length, this.offset);
+      this.#lines.push(chunk.subarray(0, bytes));
     }
   }
 }

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { type Frame, SEND } from '../launch/frames.ts';
 import { type Entry, entrySchema } from '../launch/host/protocol.ts';
@@ -43,13 +44,11 @@ export class JournalMirrors {
   /** Copies the journals as they grow, until the signal aborts or the connection ends. */
   async follow(shell: Shell, signal: AbortSignal): Promise<void> {
     let drop = () => {};
-    const onAbort = () => drop();
-    signal.addEventListener('abort', onAbort);
+    using _ = addAbortListener(signal, () => drop());
     await shell.connect(this.#script(FOLLOWED_SECONDS), this.#receiver(), (remote) => {
       drop = () => remote.abandon('');
       if (signal.aborted) drop();
     });
-    signal.removeEventListener('abort', onAbort);
   }
 
   /** Each pass sends what the journals have gained, and keeps their offsets in the positional parameters. */

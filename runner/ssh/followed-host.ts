@@ -1,6 +1,7 @@
-import { closeSync, constants, openSync, writeSync } from 'node:fs';
+import { constants, writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { MurmurError } from '../../src/support/errors.ts';
+import { openFile } from '../../src/system/open-file.ts';
 import type { Frame } from '../launch/frames.ts';
 import { type Entry, entrySchema, type ReadyHost } from '../launch/host/protocol.ts';
 import type { RemoteProcess } from '../launch/remote-process.ts';
@@ -121,7 +122,7 @@ export class FollowedHost {
   /** Uses one connection. See `followScript`. */
   async connect(waits: boolean, detach?: AbortSignal): Promise<void> {
     const { host, path } = this.folder;
-    const descriptor = openSync(this.mirror, constants.O_WRONLY | constants.O_CREAT);
+    using mirror = openFile(this.mirror, constants.O_WRONLY | constants.O_CREAT);
     let { offset } = this.#tail;
     const wasLaunching = this.#init.isLaunching();
     const receive = ({ kind, payload }: Frame) => {
@@ -132,7 +133,7 @@ export class FollowedHost {
       if (kind === 'alive' && this.#request !== null) this.#remote?.send(this.#request);
       if (kind !== 'data') return;
       const bytes = Buffer.from(payload, 'base64');
-      if (writeSync(descriptor, bytes, 0, bytes.length, offset) < bytes.length)
+      if (writeSync(mirror.fd, bytes, 0, bytes.length, offset) < bytes.length)
         throw new Error(`cannot write ${this.mirror}; the run goes on`);
       offset += bytes.length;
       this.#tail.poll();
@@ -146,7 +147,6 @@ export class FollowedHost {
     });
     detach?.removeEventListener('abort', drop);
     this.isUpToDate = false;
-    closeSync(descriptor);
     // Another process may have mirrored the rest, and removed the host's folder.
     this.#tail.poll();
     this.lost = status === 0 ? null : message;

@@ -1,5 +1,5 @@
 /** Finds the state folders that peers have left on hosts, and copies them between hosts. */
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdtempDisposable, readFile, rm } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { DRAFT_PREFIX } from '../../src/system/disk.ts';
@@ -62,25 +62,21 @@ export async function copyState(
   target: RemoteFolder,
   { parent, scratch }: { readonly parent: string | null; readonly scratch: string },
 ): Promise<void> {
-  const local = await mkdtemp(join(scratch, DRAFT_PREFIX));
-  try {
-    await folder.fetch(new Map(files.map((name, k) => [name, join(local, `${k}`)])));
-    const contents = await Promise.all(
-      files.map(async (_, k) => [`moved-${k}`, await readFile(join(local, `${k}`))] as const),
-    );
-    const moves = files.map(
-      (name, k) =>
-        `mkdir -p "$to.new"/${quoted(posix.dirname(name))} && mv "$folder/moved-${k}" "$to.new"/${quoted(name)}`,
-    );
-    const to = posix.join(parent === null ? `${target.path}/${FILES.state}` : fromHome(parent), `${shard}`);
-    const afterward = `cd; to=${quoted(to.startsWith('/') ? to : `./${to}`)}; rm -rf "$to.new";
+  await using local = await mkdtempDisposable(join(scratch, DRAFT_PREFIX));
+  await folder.fetch(new Map(files.map((name, k) => [name, join(local.path, `${k}`)])));
+  const contents = await Promise.all(
+    files.map(async (_, k) => [`moved-${k}`, await readFile(join(local.path, `${k}`))] as const),
+  );
+  const moves = files.map(
+    (name, k) =>
+      `mkdir -p "$to.new"/${quoted(posix.dirname(name))} && mv "$folder/moved-${k}" "$to.new"/${quoted(name)}`,
+  );
+  const to = posix.join(parent === null ? `${target.path}/${FILES.state}` : fromHome(parent), `${shard}`);
+  const afterward = `cd; to=${quoted(to.startsWith('/') ? to : `./${to}`)}; rm -rf "$to.new";
       ${moves.join(' && ')} || { rm -rf "$to.new" "$folder"/moved-*; exit 1; };
       if [ -e "$to" ]; then rm -rf "$to.old" && mv "$to" "$to.old" || exit; fi;
       mv "$to.new" "$to";`;
-    await target.upload(new Map(contents), { afterward });
-  } finally {
-    await rm(local, { recursive: true });
-  }
+  await target.upload(new Map(contents), { afterward });
 }
 
 function fromHome(path: string): string {

@@ -1,19 +1,9 @@
 /** Keeps files that are about to be replaced. A backup is named after its content, and is never replaced itself. */
 
 import { createHash } from 'node:crypto';
-import {
-  closeSync,
-  constants,
-  copyFileSync,
-  linkSync,
-  lstatSync,
-  mkdirSync,
-  openSync,
-  readSync,
-  realpathSync,
-  statSync,
-} from 'node:fs';
+import { constants, copyFileSync, linkSync, lstatSync, mkdirSync, readSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, parse } from 'node:path';
+import { openFile } from './open-file.ts';
 
 /** The number of hex digits of a hash in a file name, enough to avoid collisions within a folder. */
 const HASH_DIGITS = 12;
@@ -28,13 +18,9 @@ export function hashOfFile(path: string): string | null {
   const found = statSync(path, { throwIfNoEntry: false });
   if (!found?.isFile() || found.size === 0) return null;
   const [hash, buffer] = [createHash('sha256'), Buffer.allocUnsafe(READ_BYTES)];
-  const file = openSync(path, 'r');
-  try {
-    for (let read = readSync(file, buffer); read > 0; read = readSync(file, buffer))
-      hash.update(buffer.subarray(0, read));
-  } finally {
-    closeSync(file);
-  }
+  using file = openFile(path);
+  for (let read = readSync(file.fd, buffer); read > 0; read = readSync(file.fd, buffer))
+    hash.update(buffer.subarray(0, read));
   return hash.digest('hex').slice(0, HASH_DIGITS);
 }
 

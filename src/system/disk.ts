@@ -1,7 +1,8 @@
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs';
-import { mkdir, mkdtemp, open, opendir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable, open, opendir, rename, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { MurmurError } from '../support/errors.ts';
+import { openFile } from './open-file.ts';
 import { explainWriteError } from './write-errors.ts';
 
 /** The file operations that data sets need. Methods throw DATA_MISSING, or DATA_CORRUPT if a file is too large. */
@@ -45,15 +46,11 @@ export const nodeDisk: Disk = { read, readNow, open: openLarge, list, replace };
 
 async function read(path: string, maxBytes: number): Promise<Uint8Array | null> {
   try {
-    const file = await open(path);
-    try {
-      const found = await file.stat();
-      if (!found.isFile()) return null;
-      if (found.size > maxBytes) throw tooLarge(path, found.size, maxBytes);
-      return await file.readFile();
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path);
+    const found = await file.stat();
+    if (!found.isFile()) return null;
+    if (found.size > maxBytes) throw tooLarge(path, found.size, maxBytes);
+    return await file.readFile();
   } catch (error) {
     return nullIfMissing(error, path, 'file');
   }
@@ -61,15 +58,11 @@ async function read(path: string, maxBytes: number): Promise<Uint8Array | null> 
 
 function readNow(path: string, maxBytes: number): Uint8Array | null {
   try {
-    const file = openSync(path, 'r');
-    try {
-      const found = fstatSync(file);
-      if (!found.isFile()) return null;
-      if (found.size > maxBytes) throw tooLarge(path, found.size, maxBytes);
-      return readFileSync(file);
-    } finally {
-      closeSync(file);
-    }
+    using file = openFile(path);
+    const found = fstatSync(file.fd);
+    if (!found.isFile()) return null;
+    if (found.size > maxBytes) throw tooLarge(path, found.size, maxBytes);
+    return readFileSync(file.fd);
   } catch (error) {
     return nullIfMissing(error, path, 'file');
   }
@@ -90,15 +83,11 @@ async function openLarge(path: string): Promise<LargeFile | null> {
 function readPart(path: string, from: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   try {
-    const file = openSync(path, 'r');
-    try {
-      for (let at = 0; at < length;) {
-        const read = readSync(file, bytes, at, length - at, from + at);
-        if (read === 0) throw truncated(path, from + at);
-        at += read;
-      }
-    } finally {
-      closeSync(file);
+    using file = openFile(path);
+    for (let at = 0; at < length;) {
+      const read = readSync(file.fd, bytes, at, length - at, from + at);
+      if (read === 0) throw truncated(path, from + at);
+      at += read;
     }
   } catch (error) {
     throw readFailure(error, path, 'file');
@@ -129,12 +118,11 @@ async function kindOfLink(path: string): Promise<FolderEntry['kind']> {
 
 async function replace(path: string, content: Uint8Array | AsyncIterable<Uint8Array>, mode = 0o666): Promise<void> {
   const folder = dirname(path);
-  let draftFolder: string | undefined;
   try {
     await mkdir(folder, { recursive: true });
     // A temporary folder next to the target gets a unique name and keeps the rename on one file system.
-    draftFolder = await mkdtemp(join(folder, DRAFT_PREFIX));
-    const draft = join(draftFolder, basename(path));
+    await using drafts = await mkdtempDisposable(join(folder, DRAFT_PREFIX));
+    const draft = join(drafts.path, basename(path));
     // Flush before renaming, so that a power failure cannot leave an empty file.
     await writeFile(draft, content, { flush: true, mode });
     await rename(draft, path);
@@ -142,8 +130,6 @@ async function replace(path: string, content: Uint8Array | AsyncIterable<Uint8Ar
     if (systemCode(error) === undefined) throw error;
     const { cause, hint } = explainWriteError(error, folder, 'use another folder');
     throw unwritable(path, `${hint} (${cause})`);
-  } finally {
-    if (draftFolder !== undefined) await rm(draftFolder, { recursive: true, force: true });
   }
 }
 

@@ -38,13 +38,9 @@ export interface NamedModelFile extends NamedHeader, Disposable {
 
 /** Returns false for any other file, and for one that cannot be read. */
 export async function isNamedModelFile(path: string): Promise<boolean> {
-  const file = await open(path).catch(() => null);
-  try {
-    const read = await file?.read({ buffer: Buffer.alloc(SIGNATURE.length) }).catch(() => null);
-    return read?.buffer.equals(SIGNATURE) ?? false;
-  } finally {
-    await file?.close();
-  }
+  await using file = await open(path).catch(() => null);
+  const read = await file?.read({ buffer: Buffer.alloc(SIGNATURE.length) }).catch(() => null);
+  return read?.buffer.equals(SIGNATURE) ?? false;
 }
 
 /** Verifies the checksum first. Throws FILE_INVALID. */
@@ -83,11 +79,7 @@ export async function openNamedModelFile(path: string): Promise<NamedModelFile> 
       ...header,
       bytes,
       blocks: () => paced(readBlocks(body.clone(), header)),
-      async check() {
-        const blocks: UnreadBlock[] = [];
-        for await (const block of paced(checkBlocks(body.clone(), header))) blocks.push(block);
-        return blocks;
-      },
+      check: () => Array.fromAsync(paced(checkBlocks(body.clone(), header))),
       [Symbol.dispose]: () => owned.dispose(),
     };
   } catch (error) {

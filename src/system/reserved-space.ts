@@ -48,14 +48,10 @@ export class ReservedFile {
     return this.#throughDraft(this.path, async (draft) => {
       // Two peers with one shard may share a folder, and then only the first finds the reserved file.
       await rename(this.#reserved, draft).catch(() => writeFile(draft, ''));
-      const file = await open(draft, 'r+');
-      try {
-        await file.writeFile(content);
-        await file.truncate(content.length);
-        await file.sync();
-      } finally {
-        await file.close();
-      }
+      await using file = await open(draft, 'r+');
+      await file.writeFile(content);
+      await file.truncate(content.length);
+      await file.sync();
     });
   }
 

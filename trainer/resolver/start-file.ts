@@ -31,15 +31,11 @@ async function fileAt(start: string, workingFolder: string): Promise<string> {
 }
 
 async function headOf(path: string): Promise<Uint8Array> {
-  const file = await open(path).catch((error: NodeJS.ErrnoException) => {
+  await using file = await open(path).catch((error: NodeJS.ErrnoException) => {
     throw unusableStart(`${path} cannot be read (${error.code})`, KNOWN_HINT);
   });
-  try {
-    const { buffer, bytesRead } = await file.read(new Uint8Array(HEAD_BYTES), 0, HEAD_BYTES, 0);
-    return buffer.subarray(0, bytesRead);
-  } finally {
-    await file.close();
-  }
+  const { buffer, bytesRead } = await file.read(new Uint8Array(HEAD_BYTES), 0, HEAD_BYTES, 0);
+  return buffer.subarray(0, bytesRead);
 }
 
 export function unusableStart(problem: string, hint: string): MurmurError {

@@ -44,7 +44,7 @@ function isDeeper(value: unknown, depth: number): boolean {
 }
 
 async function readBounded(file: string): Promise<string> {
-  const handle = await open(file).catch((error: NodeJS.ErrnoException) => {
+  await using handle = await open(file).catch((error: NodeJS.ErrnoException) => {
     throw unusable(`cannot read ${file} (${error.code})`);
   });
   try {
@@ -60,8 +60,6 @@ async function readBounded(file: string): Promise<string> {
   } catch (error) {
     if (error instanceof MurmurError) throw error;
     throw unusable(`cannot read ${file} (${(error as NodeJS.ErrnoException).code})`);
-  } finally {
-    await handle.close();
   }
 }
 

@@ -1,4 +1,4 @@
-import { setMaxListeners } from 'node:events';
+import { addAbortListener, setMaxListeners } from 'node:events';
 import type { Connection, PeerId } from '@libp2p/interface';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { PeerName } from '../../../src/sum/origin.ts';
@@ -126,14 +126,9 @@ export class AddressDialer {
     if (relay === this.#self) throw new Error('this peer is that relay itself');
     // The established connection keeps listening to the dial's signal, so that signal must not abort afterward.
     const handshake = new AbortController();
-    const abort = () => handshake.abort();
-    signal.addEventListener('abort', abort);
-    try {
-      signal.throwIfAborted();
-      return await this.#connect(address, { signal: handshake.signal, onProgress });
-    } finally {
-      signal.removeEventListener('abort', abort);
-    }
+    signal.throwIfAborted();
+    using _ = addAbortListener(signal, () => handshake.abort());
+    return await this.#connect(address, { signal: handshake.signal, onProgress });
   }
 
   async #connect(address: Multiaddr, options: DialOptions): Promise<Connection> {

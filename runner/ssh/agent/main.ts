@@ -3,11 +3,12 @@
  * agents that have run there before. See ../README.md.
  */
 import '../../../src/system/no-debugger.ts';
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, fsyncSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { tryOrNull } from '../../../src/support/try-or-null.ts';
+import { openFile } from '../../../src/system/open-file.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';
 import { Journal } from '../../launch/host/journal.ts';
 import { prefixOf } from '../../launch/host/journaled-peer.ts';
@@ -78,12 +79,8 @@ function beat(): void {
 function flushFolder(): void {
   for (const name of [...namesIn('.').filter((each) => statsOf(each)?.isFile()), '.']) {
     try {
-      const descriptor = openSync(name, 'r');
-      try {
-        fsyncSync(descriptor);
-      } finally {
-        closeSync(descriptor);
-      }
+      using file = openFile(name);
+      fsyncSync(file.fd);
     } catch {
       // A launcher's probe may be gone already, and some file systems cannot flush a folder.
     }
