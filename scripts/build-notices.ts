@@ -64,10 +64,7 @@ export function noticesOf(components: readonly Component[]): string {
   for (const { name, license, source, authors, text } of components) {
     const terms = text || standardText(license);
     const copyright = !text && authors ? `\nCopyright (c) ${authors}` : '';
-    byText.set(
-      terms,
-      (byText.get(terms) ?? new Set<string>()).add(`${name}\nLicense: ${license}\nSource: ${source}${copyright}`),
-    );
+    byText.getOrInsert(terms, new Set()).add(`${name}\nLicense: ${license}\nSource: ${source}${copyright}`);
   }
   const sections = [...byText].map(([text, headers]) => [...headers, text].join('\n\n'));
   return `${['Murmuration bundles the following software.', ...sections].join(RULE)}\n`;

@@ -66,8 +66,7 @@ export class ModelChannels {
 
   /** Runs `action` on the channel to a peer. After a failure the channel is discarded, and the next call reopens it. */
   async #withChannel<T>(to: PeerName, action: (opening: OutgoingChannel) => Promise<T>): Promise<T> {
-    const opening = this.#outgoing.get(to) ?? this.#open(to);
-    this.#outgoing.set(to, opening);
+    const opening = this.#outgoing.getOrInsertComputed(to, () => this.#open(to));
     try {
       return await action(await opening);
     } catch (error) {

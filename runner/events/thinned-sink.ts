@@ -33,8 +33,7 @@ export class ThinnedSink implements EventSink {
       this.#sink.event(event);
       return;
     }
-    const peer = this.#peers.get(event.peer) ?? { sinceMs: event.atMs, series: new Map<string, Series>() };
-    this.#peers.set(event.peer, peer);
+    const peer = this.#peers.getOrInsert(event.peer, { sinceMs: event.atMs, series: new Map<string, Series>() });
     // A large swarm has a series of `member` events for every pair of peers, and each is short.
     const name = event.type === 'member' ? null : seriesOf(event);
     if (name === null) {
@@ -43,8 +42,7 @@ export class ThinnedSink implements EventSink {
       return;
     }
     const key = peer.series.has(name) || peer.series.size < MAX_SERIES ? name : '';
-    const series = peer.series.get(key) ?? { bytes: 0, writtenAtMs: event.atMs, held: null };
-    peer.series.set(key, series);
+    const series = peer.series.getOrInsert(key, { bytes: 0, writtenAtMs: event.atMs, held: null });
     const isComplete = series.bytes < COMPLETE_BYTES;
     if (isComplete) series.bytes += JSON.stringify(event).length;
     const intervalMs = Math.min(INTERVAL.maxMs, INTERVAL.share * (event.atMs - peer.sinceMs));

@@ -90,7 +90,7 @@ export class Supervisor<Exit extends ProcessEnd = ProcessEnd> {
 
   /** Call with every event of every peer. */
   record(shard: number, { type }: PeerEvent): void {
-    this.#emitted.set(type, (this.#emitted.get(type) ?? new Set<number>()).add(shard));
+    this.#emitted.getOrInsert(type, new Set()).add(shard);
     if (type === 'started') this.stopWaiting();
   }
 

@@ -20,14 +20,11 @@ export function virtualLinks(links: Simulation['links']): Links {
   };
   const paths: PathSettings[][] = table.map((row) => row.map((latencyMs) => ({ ...common, latencyMs })));
   const lines = new Map<PeerName, BandwidthSettings>();
-  const lineOf = (peer: PeerName) => {
-    const known = lines.get(peer);
-    if (known !== undefined) return known;
-    const index = peerIndex(peer);
-    const line = { ...rate('bytesPerSecond', uplinks, index), ...rate('downBytesPerSecond', downlinks, index) };
-    lines.set(peer, line);
-    return line;
-  };
+  const lineOf = (peer: PeerName) =>
+    lines.getOrInsertComputed(peer, () => {
+      const index = peerIndex(peer);
+      return { ...rate('bytesPerSecond', uplinks, index), ...rate('downBytesPerSecond', downlinks, index) };
+    });
   const pathOf = (from: PeerName, to: PeerName) => roundRobin(roundRobin(paths, peerIndex(from)), peerIndex(to));
   // Fast path for uniform links, because these functions are called for every message.
   const [path] = paths.flat();

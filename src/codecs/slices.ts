@@ -32,11 +32,8 @@ export function inModel(delta: Delta, { base }: SliceContext): Delta {
 
 function shifted(layout: TensorLayout, base: number): TensorLayout {
   if (base === 0) return layout;
-  const byBase = shiftedLayouts.get(layout) ?? new Map<number, TensorLayout>();
-  shiftedLayouts.set(layout, byBase);
-  if (!byBase.has(base)) {
+  return shiftedLayouts.getOrInsert(layout, new Map()).getOrInsertComputed(base, () => {
     const tensors = layout.tensors.map((tensor) => ({ ...tensor, offset: tensor.offset - base }));
-    byBase.set(base, { size: layout.size - base, tensors });
-  }
-  return byBase.get(base)!;
+    return { size: layout.size - base, tensors };
+  });
 }

@@ -27,13 +27,10 @@ export interface RunDescription extends Readonly<Partial<Record<ManifestSection,
 
 /** Returns the SHA-256 of each section's canonical JSON. */
 export function manifestDigests(manifest: RunDescription): Record<ManifestSection, string> {
-  let digests = digestCache.get(manifest);
-  if (digests === undefined) {
+  return digestCache.getOrInsertComputed(manifest, () => {
     const entries = manifestSections.map((section) => [section, digestOf(comparedPart(manifest, section))]);
-    digests = Object.fromEntries(entries) as Record<ManifestSection, string>;
-    digestCache.set(manifest, digests);
-  }
-  return digests;
+    return Object.fromEntries(entries) as Record<ManifestSection, string>;
+  });
 }
 
 /** A cache, because a simulation starts hundreds of peers with the same manifest. */

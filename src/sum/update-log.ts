@@ -67,11 +67,7 @@ export class UpdateLog {
    * follow the last entry, because the caller has adopted a snapshot, that origin's log restarts at `entry.from`.
    */
   append(entry: LogEntry): void {
-    let log = this.#origins.get(entry.origin);
-    if (log === undefined) {
-      log = { entries: [], floor: entry.from, end: entry.from };
-      this.#origins.set(entry.origin, log);
-    }
+    const log = this.#origins.getOrInsert(entry.origin, { entries: [], floor: entry.from, end: entry.from });
     if (entry.from !== log.end) this.#startAt(log, entry.from);
     log.end = entry.to;
     if (log.entries.push(entry) === 1) this.#held++;
@@ -98,8 +94,7 @@ export class UpdateLog {
    * has jumped, as it does after a snapshot. Requests for earlier updates can no longer be served.
    */
   restart(origin: OriginKey, at: number): void {
-    const log = this.#origins.get(origin) ?? { entries: [], floor: at, end: at };
-    this.#origins.set(origin, log);
+    const log = this.#origins.getOrInsert(origin, { entries: [], floor: at, end: at });
     if (log.end !== at) this.#startAt(log, at);
   }
 

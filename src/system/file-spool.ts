@@ -48,12 +48,9 @@ export class FileSpool implements Spool {
 
   mapped(from: number, to: number): Uint8Array | null {
     const first = from - (from % WINDOW_BYTES);
-    if (!this.#windows.has(first))
-      this.#windows.set(
-        first,
-        mapFile(this.#descriptor, first, Math.min(this.length - first, WINDOW_BYTES + MAX_MAPPED_VIEW)),
-      );
-    const window = this.#windows.get(first);
+    const window = this.#windows.getOrInsertComputed(first, () =>
+      mapFile(this.#descriptor, first, Math.min(this.length - first, WINDOW_BYTES + MAX_MAPPED_VIEW)),
+    );
     return window ? new Uint8Array(window, from - first, to - from) : null;
   }
 

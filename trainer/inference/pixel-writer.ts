@@ -23,13 +23,10 @@ export function pixelWriter(input: ImageInput, white: number, isPlanar = false):
 }
 
 function standardizerOf(input: ImageInput, white: number): Standardizer {
-  const byWhite = standardizers.get(input) ?? new Map<number, Standardizer>();
-  standardizers.set(input, byWhite);
-  if (!byWhite.has(white)) {
+  return standardizers.getOrInsert(input, new Map()).getOrInsertComputed(white, () => {
     const inLevels = (statistics: readonly number[]) => statistics.map((statistic) => statistic * white);
-    byWhite.set(white, new Standardizer(elementCount(input.shape), inLevels(input.mean), inLevels(input.deviation)));
-  }
-  return byWhite.get(white)!;
+    return new Standardizer(elementCount(input.shape), inLevels(input.mean), inLevels(input.deviation));
+  });
 }
 
 function interleaved(planes: Numbers, channels: number): Numbers {

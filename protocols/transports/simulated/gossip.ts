@@ -52,8 +52,7 @@ export class SimulatedGossip {
     this.#network = network;
     this.#shared = shared;
     this.#neighbors = neighbors;
-    this.number = shared.numbers.get(network.self) ?? shared.numbers.size;
-    shared.numbers.set(network.self, this.number);
+    this.number = shared.numbers.getOrInsert(network.self, shared.numbers.size);
   }
 
   subscribe(topic: string, receive: (from: PeerName, data: Uint8Array) => void): void {

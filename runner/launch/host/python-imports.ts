@@ -71,8 +71,7 @@ export function projectModules(root: string): Map<string, string[]> {
       const isFolder = statsOf(path)?.isDirectory() === true && !isEnvironment(path);
       const isPackage = isFolder && (basename(folder) === 'src' || existsSync(join(path, '__init__.py')));
       const name = isPackage ? entry : /^(.+)\.py$/.exec(entry)?.[1];
-      if (name !== undefined && /^\w+$/.test(name) && !SKIPPED.includes(name))
-        modules.set(name, [...(modules.get(name) ?? []), path]);
+      if (name !== undefined && /^\w+$/.test(name) && !SKIPPED.includes(name)) modules.getOrInsert(name, []).push(path);
       const isSearched = isFolder && (!isPackage || entry === 'src') && depth < MAX_DEPTH;
       if (isSearched && folders.length < MAX_FOLDERS) folders.push({ folder: path, depth: depth + 1 });
     }

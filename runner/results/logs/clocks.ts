@@ -24,8 +24,7 @@ const TOLERANCE_MS = 1_000;
 export function clockLeads(logs: readonly PeerProcessLog[], meetingErrorMs: number): Map<PeerName, number> {
   const observations = new Map<PeerName, ClockObservations>();
   for (const { peer, events } of logs) {
-    const of = observations.get(peer) ?? { leads: new Map(), meetings: new Map() };
-    observations.set(peer, of);
+    const of = observations.getOrInsert(peer, { leads: new Map(), meetings: new Map() });
     for (const event of events) note(of, event);
   }
   const names = [...observations.keys()];
@@ -57,9 +56,7 @@ function note({ leads, meetings }: ClockObservations, event: PeerEvent): void {
       leads.set(name, Math.min(leadMs, leads.get(name) ?? leadMs));
     }
   } else if (event.type === 'member' && (event.state === 'joined' || event.state === 'back')) {
-    const times = meetings.get(event.member);
-    if (times === undefined) meetings.set(event.member, [event.atMs]);
-    else times.push(event.atMs);
+    meetings.getOrInsert(event.member, []).push(event.atMs);
   }
 }
 

@@ -29,10 +29,9 @@ export function peerProcessLogs(logs: readonly Log[]): PeerProcessLog[] {
     for (const { event, index } of events) {
       const { peer, type, atMs } = event;
       const key = `${atMs} ${type} ${peer}`;
-      const alike = known.get(key);
-      if (alike?.some((other) => isDeepStrictEqual(other, event))) continue;
-      if (alike === undefined) known.set(key, [event]);
-      else alike.push(event);
+      const alike = known.getOrInsert(key, []);
+      if (alike.some((other) => isDeepStrictEqual(other, event))) continue;
+      alike.push(event);
       distinct.push({ event, index, file });
     }
   }

@@ -221,9 +221,9 @@ export class DeviceModel implements WeightStore {
     return compute.layout.tensors.map((slot) => {
       const { name, shape, offset, size } = slot;
       if (isTrainable(slot)) return core.reshape(trainable.shift()!, [...shape]);
-      if (!this.#frozen.has(name))
-        this.#frozen.set(name, core.keep(core.tensor(parameters.slice(offset, offset + size), [...shape])));
-      return this.#frozen.get(name)!;
+      return this.#frozen.getOrInsertComputed(name, () =>
+        core.keep(core.tensor(parameters.slice(offset, offset + size), [...shape])),
+      );
     });
   }
 
