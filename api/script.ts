@@ -12,7 +12,7 @@ import {
   type ScriptScenarioDefinition,
 } from '../loop/script/script-scenario.ts';
 import { given } from '../loop/simulator/simulation-options.ts';
-import { configError, MurmurError } from '../src/support/errors.ts';
+import { configError, peerFailed } from '../src/support/errors.ts';
 import { loadScenario } from '../trainer/resolver/load.ts';
 import { AbortError } from './errors.ts';
 import type { RunOptions, ScenarioOptions } from './run-options.ts';
@@ -54,13 +54,7 @@ export async function runCommand(definition: ScriptScenarioDefinition, options: 
   const { summary, metrics, problem } = await ran
     .then((run) => reportScript(run, scenario.target))
     .finally(throwIfStopped);
-  if (problem !== null)
-    throw new MurmurError({
-      code: 'PEER_FAILED',
-      peer: summary.scenario,
-      problem,
-      hint: `the results are in ${(await ran).folder.path}`,
-    });
+  if (problem !== null) throw peerFailed(summary.scenario, problem, `the results are in ${(await ran).folder.path}`);
   if (scenario.target !== null) requireLogged(scenario.target, metrics);
   return summary;
 }

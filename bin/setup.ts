@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { Argument, Command } from 'commander';
 import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { backendUnavailable, type MurmurError } from '../src/support/errors.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import type { NativeBackend } from '../trainer/compute/tensorflow/native-builds.ts';
 import { locateWebGpu } from '../trainer/compute/webgpu/adapter.ts';
@@ -100,5 +100,5 @@ function print(line: string): void {
 
 function unusable(backend: string, problem: string): MurmurError {
   const hint = 'use --backend wasm, and please report this as a bug';
-  return new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend, problem, hint });
+  return backendUnavailable(backend, problem, hint);
 }

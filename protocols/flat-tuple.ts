@@ -119,7 +119,7 @@ function isTuple(bytes: Uint8Array, maxTokens: number): boolean {
 function listLength(bytes: Uint8Array, at: number): number {
   const kind = bytes[at]!;
   if (kind >= 0x90 && kind <= 0x9f) return kind & 0x0f;
-  return kind === 0xdc ? unsigned(bytes, at + 1, 2) : -1;
+  return kind === 0xdc ? bigEndian(bytes, at + 1, 2) : -1;
 }
 
 /** Returns the size in bytes of the token at `at` (for a list, only its header), or NaN for a forbidden type. */
@@ -145,19 +145,19 @@ function tokenLength(bytes: Uint8Array, at: number): number {
       return 9;
     case 0xc4: // byte string
     case 0xd9: // text
-      return 2 + unsigned(bytes, at + 1, 1);
+      return 2 + bigEndian(bytes, at + 1, 1);
     case 0xc5:
     case 0xda:
-      return 3 + unsigned(bytes, at + 1, 2);
+      return 3 + bigEndian(bytes, at + 1, 2);
     case 0xc6:
-      return 5 + unsigned(bytes, at + 1, 4);
+      return 5 + bigEndian(bytes, at + 1, 4);
     default:
       return Number.NaN;
   }
 }
 
 /** Reads a big-endian unsigned integer. Returns NaN if the input is too short. */
-function unsigned(bytes: Uint8Array, at: number, length: number): number {
+export function bigEndian(bytes: Uint8Array, at: number, length: number): number {
   let value = 0;
   for (let i = at; i < at + length; i++) value = value * 256 + bytes[i]!;
   return value;

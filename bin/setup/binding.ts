@@ -1,6 +1,6 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { backendUnavailable } from '../../src/support/errors.ts';
 import { runTool, type Tool } from './tool.ts';
 
 /** The Node-API version in whose folder the package looks for its binding. Node has supported it since 15.12. */
@@ -64,6 +64,6 @@ export function patched(file: string, source: string): string {
   return PATCHES.reduce((changed, { name, text, replacement }) => {
     if (changed.includes(text)) return changed.replace(text, replacement);
     const problem = `cannot apply the ${name} patch, because ${file} has unexpected content`;
-    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: 'tensorflow', problem, hint: 'update murmuration' });
+    throw backendUnavailable('tensorflow', problem, 'update murmuration');
   }, source);
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
 import type { BackendName } from '../../src/config/backends.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { tryOrNull } from '../../src/support/try-or-null.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { runTool } from './tool.ts';
@@ -61,7 +61,7 @@ async function makeFolder(root: string): Promise<void> {
   await mkdir(root, { recursive: true }).catch((error: NodeJS.ErrnoException) => {
     const problem = `cannot create the folder ${root} (${error.code})`;
     const hint = 'set this variable to a writable folder';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'MURMUR_TENSORFLOW', problem, hint });
+    throw configError('MURMUR_TENSORFLOW', problem, hint);
   });
 }
 

@@ -1,7 +1,7 @@
 import { mkdtempDisposable, readdir, rename, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { backendUnavailable } from '../../src/support/errors.ts';
 import { nativeKernelsFile } from '../../trainer/compute/tensorflow/native-builds.ts';
 import { compiler } from './binding.ts';
 import { runTool } from './tool.ts';
@@ -41,7 +41,7 @@ export async function buildNativeKernels(folder: string, env: NodeJS.ProcessEnv,
   await using draft = await mkdtempDisposable(join(folder, '.draft-')).catch((error: NodeJS.ErrnoException) => {
     const problem = `cannot write into ${folder} (${error.code})`;
     const hint = 'run this as the user who installed murmuration';
-    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: 'native', problem, hint });
+    throw backendUnavailable('native', problem, hint);
   });
   const shared = [
     '-std=c++23',

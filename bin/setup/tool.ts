@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { BackendName } from '../../src/config/backends.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { backendUnavailable } from '../../src/support/errors.ts';
 
 /** How much of a tool's output is kept for the error message. */
 const KEPT_OUTPUT_BYTES = 4096;
@@ -23,7 +23,7 @@ export interface Tool {
 export async function runTool(tool: Tool, args: readonly string[], folder: string, signal: AbortSignal): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const fail = (problem: string, hint: string) =>
-      reject(new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: tool.backend ?? 'tensorflow', problem, hint }));
+      reject(backendUnavailable(tool.backend ?? 'tensorflow', problem, hint));
     const child = spawn(tool.command, args, { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'], signal });
     let output = '';
     const keep = (text: Buffer) => (output = (output + text).slice(-KEPT_OUTPUT_BYTES));

@@ -1,6 +1,6 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { MurmurError } from '../../src/support/errors.ts';
+import { backendUnavailable, MurmurError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import type { PublishedFile } from '../../src/system/download.ts';
 import { type NativeBackend, nativeBuilds } from '../../trainer/compute/tensorflow/native-builds.ts';
@@ -62,12 +62,11 @@ export function wheelsOf(backend: NativeBackend, platform: string): readonly Whe
   const found = wheels[`${backend} ${platform}`];
   if (found !== undefined) return found;
   const present = Object.keys(wheels).filter((key) => key.startsWith(`${backend} `));
-  throw new MurmurError({
-    code: 'BACKEND_UNAVAILABLE',
+  throw backendUnavailable(
     backend,
-    problem: `cannot be set up on ${platform}, only on ${present.map((key) => key.split(' ')[1]).join(' and ')}`,
-    hint: `use --backend wasm, which runs everywhere, or try npm install ${nativeBuilds[backend].packageName}`,
-  });
+    `cannot be set up on ${platform}, only on ${present.map((key) => key.split(' ')[1]).join(' and ')}`,
+    `use --backend wasm, which runs everywhere, or try npm install ${nativeBuilds[backend].packageName}`,
+  );
 }
 
 /**

@@ -1,7 +1,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { MurmurError } from '../../src/support/errors.ts';
+import { MurmurError, peerFailed } from '../../src/support/errors.ts';
 import type { LogLevel } from '../process/loop-log.ts';
 import type { FailureResponse, Request, Responses } from '../process/messages.ts';
 
@@ -92,7 +92,7 @@ export class SidecarClient {
   #onExit(problem: string): void {
     const output = this.#lastLines.length === 0 ? '' : `, after printing: ${this.#lastLines.join(' | ')}`;
     const hint = 'check whether the machine ran out of memory';
-    this.#fail(new MurmurError({ code: 'PEER_FAILED', peer: 'process', problem: problem + output, hint }));
+    this.#fail(peerFailed('process', problem + output, hint));
   }
 
   #fail(error: MurmurError): void {

@@ -4,7 +4,7 @@ import { delimiter, join, resolve } from 'node:path';
 import { statsOf } from '../../runner/local/file-stamps.ts';
 import { machineShares } from '../../runner/local/machine-shares.ts';
 import { exitText } from '../../runner/results/summary/summary-lines.ts';
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { configError, peerFailed } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { printable } from '../../src/support/printable.ts';
 import { STRATEGY_VARIABLE } from '../process/simulator-proxy.ts';
@@ -87,7 +87,7 @@ async function requireSuccess({ index, exited, outputFile }: Copy, strategy: str
     const lines = (await readFile(outputFile, 'utf8')).replaceAll(/^(\[rank\d+\]: )+/gm, '').split('\n');
     const error = lines.findLast((line) => /^[\w.]*(Error|Exception)\b/.test(line));
     const problem = error === undefined ? exitText(exit) : `${exitText(exit)}: ${printable(error)}`;
-    throw new MurmurError({ code: 'PEER_FAILED', peer: `[${index}]`, problem, hint: `see ${outputFile}` });
+    throw peerFailed(`[${index}]`, problem, `see ${outputFile}`);
   }
   if (existsSync(traceFileOf(folder, index))) return;
   const call = strategy === DISTRIBUTED ? 'torch.distributed.init_process_group' : 'murmuration.join';
@@ -108,7 +108,7 @@ function watchTraces({ peers, simulation }: RanksInit, folder: string): Disposab
     if (Date.now() - Math.max(...Array.from({ length: peers }, changedAtMs)) < 1000 * timeoutSeconds) return;
     const problem = `has not taken a step or exited after ${timeoutSeconds} s of real time`;
     const hint = 'check that all ranks call the same operations, or raise --timeout (simulation.timeoutSeconds)';
-    reject(new MurmurError({ code: 'PEER_FAILED', peer: '[0]', problem, hint }));
+    reject(peerFailed('[0]', problem, hint));
   }, 1000);
   return { hung, [Symbol.dispose]: () => clearInterval(timer) };
 }

@@ -7,7 +7,7 @@ import type { Point } from '../../runner/results/report/curves.ts';
 import type { SimulatedSetup } from '../../runner/results/summary/simulation-lines.ts';
 import { exitText } from '../../runner/results/summary/summary-lines.ts';
 import type { EndedProcess } from '../../runner/results/workload.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { type MurmurError, peerFailed } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { runNameOf, type ScriptScenario } from './script-scenario.ts';
 
@@ -64,12 +64,7 @@ export function datedNameOf(scenario: ScriptScenario): string {
 
 export function exitedEarly({ index, exit, outputFile }: EndedProcess): MurmurError {
   const problem = `${exit === null ? 'was lost' : exitText(exit)} before training started`;
-  return new MurmurError({
-    code: 'PEER_FAILED',
-    peer: `[${index}]`,
-    problem,
-    hint: wantsProcessGroup(outputFile) ? DDP_HINT : `see ${outputFile}`,
-  });
+  return peerFailed(`[${index}]`, problem, wantsProcessGroup(outputFile) ? DDP_HINT : `see ${outputFile}`);
 }
 
 /** Whether a copy has failed because `init_process_group` did not find the variables of torchrun. */

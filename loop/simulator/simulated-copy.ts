@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { JOIN_HINT } from '../../runner/local/never-joined.ts';
 import { readLogs } from '../../runner/results/logs/merge-logs.ts';
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { configError, peerFailed } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { tryOrNull } from '../../src/support/try-or-null.ts';
@@ -70,9 +70,7 @@ export class SimulatedCopy {
     const fail = () => {
       const cause = this.#latest ? 'copies take turns, so none may wait for another outside the swarm' : JOIN_HINT;
       const hint = `${cause}; see ${outputFile}, or raise --timeout (simulation.timeoutSeconds) if it is only slow`;
-      hung.abort(
-        new MurmurError({ code: 'PEER_FAILED', peer: `[${index}]`, problem: problemAfter(timeoutSeconds), hint }),
-      );
+      hung.abort(peerFailed(`[${index}]`, problemAfter(timeoutSeconds), hint));
     };
     const remind = () => {
       if (!this.#hasNotified)

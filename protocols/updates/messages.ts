@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { OriginKey } from '../../src/sum/origin.ts';
-import { packTuple, packTuplePieces } from '../flat-tuple.ts';
+import { bigEndian, packTuple, packTuplePieces } from '../flat-tuple.ts';
 import { countField, decodeTuple, listField, originField, peerNameField } from '../tuples.ts';
 import {
   MAX_BATCH_UPDATES,
@@ -185,12 +185,6 @@ function readUpdates(bytes: Uint8Array, maxBytes: number): SourceMessage | null 
 /** Returns the size of the integer after a msgpack type byte: 1, 2 or 4 for `first` to `first + 2`, otherwise 0. */
 function lengthBytes(head: number, first: number): number {
   return head >= first && head <= first + 2 ? 1 << (head - first) : 0;
-}
-
-function bigEndian(bytes: Uint8Array, at: number, length: number): number {
-  let value = 0;
-  for (let i = at; i < at + length; i++) value = value * 256 + bytes[i]!;
-  return value;
 }
 
 function readNotice(bytes: Uint8Array, maxBytes: number): SourceMessage {

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { configError, peerFailed } from '../../src/support/errors.ts';
 import { formatCount } from '../../src/support/format.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import { peerEventSchema } from '../events/event-schema.ts';
@@ -195,7 +195,7 @@ export abstract class Launch<Record extends LaunchRecord = LaunchRecord> impleme
   #readFailure(host: string, { field, problem, hint }: Extract<Entry, { type: 'failure' }>): void {
     const error =
       field === null
-        ? new MurmurError({ code: 'PEER_FAILED', peer: `on ${host}`, problem, hint: `any output is in ${this.folder}` })
+        ? peerFailed(`on ${host}`, problem, `any output is in ${this.folder}`)
         : configError(field, problem, hint);
     if (this.hasTrained) this.notify(error.message);
     else this.failures.push(error);

@@ -1,6 +1,6 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { MurmurError } from '../../src/support/errors.ts';
+import { type MurmurError, peerFailed } from '../../src/support/errors.ts';
 import { type Frame, framedScript } from './frames.ts';
 import { type RemoteEnd, RemoteProcess } from './remote-process.ts';
 
@@ -67,6 +67,6 @@ export abstract class Shell {
   failure({ status, message }: RemoteEnd): MurmurError {
     const hint = status === null ? this.connectionHint : 'fix that on the host, and try again';
     const problem = message === '' ? `exited with status ${status}` : message;
-    return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
+    return peerFailed(`on ${this.name}`, problem, hint);
   }
 }

@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { PeerEvent } from '../../peer/events/events.ts';
-import { describeFailure, type Failure, type FailureCode, MurmurError } from '../../src/support/errors.ts';
+import { describeFailure, type Failure, type FailureCode, MurmurError, peerFailed } from '../../src/support/errors.ts';
 import { parseEvent } from '../events/event-schema.ts';
 import { LineSplitter } from './line-splitter.ts';
 import { forkPeer, type PeerCommand, sendArguments } from './prepared-process.ts';
@@ -109,5 +109,5 @@ export function exitError(peer: string, exit: PeerExit): MurmurError {
     .at(-1)
     ?.replace(/^murmur: /, '');
   const problem = lastLine ? `${how} before the run was over: ${lastLine}` : `${how} before the run was over`;
-  return new MurmurError({ code: 'PEER_FAILED', peer, problem, hint: "see events.jsonl in the run's folder" });
+  return peerFailed(peer, problem, "see events.jsonl in the run's folder");
 }

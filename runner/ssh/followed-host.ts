@@ -1,6 +1,6 @@
 import { constants, writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { MurmurError } from '../../src/support/errors.ts';
+import { type MurmurError, peerFailed } from '../../src/support/errors.ts';
 import { openFile } from '../../src/system/open-file.ts';
 import type { Frame } from '../launch/frames.ts';
 import { type Entry, entrySchema, type ReadyHost } from '../launch/host/protocol.ts';
@@ -83,7 +83,7 @@ export class FollowedHost {
             'its agent was killed before training began',
             'unless the host has rebooted, it ends your processes at logout: ask its administrator to set KillUserProcesses=no in logind.conf, or to add you to KillExcludeUsers',
           ];
-    return new MurmurError({ code: 'PEER_FAILED', peer: `on ${this.name}`, problem, hint });
+    return peerFailed(`on ${this.name}`, problem, hint);
   }
 
   /** Follows another host, which continues this one's journal. */

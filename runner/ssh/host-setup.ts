@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { machine, type } from 'node:os';
 import { basename } from 'node:path';
 import { formatSharedKey } from '../../protocols/transports/libp2p/shared-key.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { peerFailed } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { OLDEST_NODE } from '../../src/version.ts';
 import { FILES, type Job } from '../launch/host/protocol.ts';
@@ -97,12 +97,11 @@ export class HostSetup {
       this.#notify(`found no Node.js ${OLDEST_NODE} or later on ${name}; sending this machine's`);
       if ((await startWith(new Map([[FILES.node, await readFile(process.execPath)]]))) === null) return;
     }
-    throw new MurmurError({
-      code: 'PEER_FAILED',
-      peer: `on ${name}`,
-      problem: `has no Node.js ${OLDEST_NODE} or later`,
-      hint: 'put it on the PATH of ssh commands, or link it as ~/.local/bin/node',
-    });
+    throw peerFailed(
+      `on ${name}`,
+      `has no Node.js ${OLDEST_NODE} or later`,
+      'put it on the PATH of ssh commands, or link it as ~/.local/bin/node',
+    );
   }
 
   /** Starts another agent, and follows its journal until it is ready or has failed. */

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../src/support/errors.ts';
 
 interface HostLine {
   readonly name: string;
@@ -109,5 +109,5 @@ export function splitPort(name: string): { destination: string; port: number | n
 }
 
 function unusable(problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field: '--hosts', problem, hint });
+  return configError('--hosts', problem, hint);
 }

@@ -1,5 +1,5 @@
 /** Finds the state folders that peers have left on hosts, and copies them between hosts. */
-import { mkdtempDisposable, readFile, rm } from 'node:fs/promises';
+import { mkdtempDisposable, readFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import { DRAFT_PREFIX } from '../../src/system/disk.ts';

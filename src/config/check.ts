@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { MurmurError } from '../support/errors.ts';
+import { configError, type MurmurError } from '../support/errors.ts';
 import { formatCount } from '../support/format.ts';
 import { nearest } from '../support/nearest-name.ts';
 import { tryOrNull } from '../support/try-or-null.ts';
@@ -64,12 +64,11 @@ export function check<S extends z.ZodType>(schema: S, value: unknown, { name, hi
   // A custom rule without a description supplies its own message.
   const isOwnRule = issue.code === 'custom' && expected?.description === undefined;
   const wanted = expected === null || isOwnRule ? issue.message : expectation(expected);
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: field(path),
-    problem: lengthProblem(issue, found) ?? `expected ${wanted}, got ${shown(found)}`,
-    hint: hint(field(path.filter((key) => typeof key === 'string'))),
-  });
+  throw configError(
+    field(path),
+    lengthProblem(issue, found) ?? `expected ${wanted}, got ${shown(found)}`,
+    hint(field(path.filter((key) => typeof key === 'string'))),
+  );
 }
 
 /** Names the limit that a list or a string exceeds. Returns null for any other issue. */
@@ -88,12 +87,7 @@ function firstRequired(node: SchemaNode | null): string[] {
 /** The error for an unknown name, with a suggestion if a known one is similar. */
 export function unknownField(field: string, problem: string, typed: string, known: readonly string[]): MurmurError {
   const near = nearest(typed, known);
-  return new MurmurError({
-    code: 'CONFIG_INVALID',
-    field,
-    problem,
-    hint: near === null ? `use one of ${known.join(', ')}` : `did you mean ${near}?`,
-  });
+  return configError(field, problem, near === null ? `use one of ${known.join(', ')}` : `did you mean ${near}?`);
 }
 
 function nodeAt(root: SchemaNode, path: readonly PropertyKey[]): SchemaNode | null {

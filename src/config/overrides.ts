@@ -1,5 +1,5 @@
 import type * as z from 'zod';
-import { configError, MurmurError } from '../support/errors.ts';
+import { configError } from '../support/errors.ts';
 import { formsOf, type SchemaNode, schemaNode, typesOf, unknownField } from './check.ts';
 
 /** One `--set path=value`, with the value converted to the field's type. */
@@ -12,19 +12,14 @@ export interface Override {
 export function parseAssignment(schema: z.ZodType, text: string): Override {
   const equals = text.indexOf('=');
   if (equals < 1) {
-    throw new MurmurError({
-      code: 'CONFIG_INVALID',
-      field: '--set',
-      problem: `expected path=value, got ${JSON.stringify(text)}`,
-      hint: 'for example, --set peers=2',
-    });
+    throw configError('--set', `expected path=value, got ${JSON.stringify(text)}`, 'for example, --set peers=2');
   }
   const path = text.slice(0, equals).trim();
   const fields = leaves(schemaNode(schema), '');
   const node = fields.get(path);
   if (node?.additionalProperties) {
     const hint = `set its entries one by one, for example --set ${path}.NAME=...`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: path, problem: 'is a map, not a single value', hint });
+    throw configError(path, 'is a map, not a single value', hint);
   }
   const value = text.slice(equals + 1).trim();
   // A file name may contain a comma, so only brackets make a list of paths.
@@ -43,12 +38,7 @@ export function parseAssignment(schema: z.ZodType, text: string): Override {
   if (inside === undefined && namesake.length === 1)
     throw configError(path, 'unknown field', `did you mean ${namesake[0]}?`);
   if (inside === undefined) throw unknownField(path, 'unknown field', path, [...fields.keys()]);
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field: path,
-    problem: 'is a section, not a field',
-    hint: `set its fields one by one, for example --set ${inside}=...`,
-  });
+  throw configError(path, 'is a section, not a field', `set its fields one by one, for example --set ${inside}=...`);
 }
 
 /** Returns a copy of the target with a value at a path. */
@@ -78,7 +68,7 @@ function jsonOf(field: string, text: string): unknown {
   } catch (error) {
     const problem = `is not valid JSON (${(error as Error).message})`;
     const hint = 'put keys and strings in double quotes, and the whole assignment in single quotes';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+    throw configError(field, problem, hint);
   }
 }
 

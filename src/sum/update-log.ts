@@ -67,7 +67,11 @@ export class UpdateLog {
    * follow the last entry, because the caller has adopted a snapshot, that origin's log restarts at `entry.from`.
    */
   append(entry: LogEntry): void {
-    const log = this.#origins.getOrInsert(entry.origin, { entries: [], floor: entry.from, end: entry.from });
+    let log = this.#origins.get(entry.origin);
+    if (log === undefined) {
+      log = { entries: [], floor: entry.from, end: entry.from };
+      this.#origins.set(entry.origin, log);
+    }
     if (entry.from !== log.end) this.#startAt(log, entry.from);
     log.end = entry.to;
     if (log.entries.push(entry) === 1) this.#held++;

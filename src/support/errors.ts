@@ -115,3 +115,11 @@ export function isFailure(error: unknown, code?: FailureCode): error is MurmurEr
 export function configError(field: string, problem: string, hint: string): MurmurError {
   return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }
+
+export function backendUnavailable(backend: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend, problem, hint });
+}
+
+export function peerFailed(peer: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'PEER_FAILED', peer, problem, hint });
+}

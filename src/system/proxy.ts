@@ -1,4 +1,4 @@
-import { MurmurError } from '../support/errors.ts';
+import { configError } from '../support/errors.ts';
 
 /** Supported proxy URL schemes. */
 const PROTOCOLS = new Set(['http:', 'https:', 'socks5:', 'socks:']);
@@ -13,12 +13,7 @@ export function proxyIn(env: NodeJS.ProcessEnv, name: string): string {
   if (URL.canParse(address) && PROTOCOLS.has(new URL(address).protocol)) return address;
   // Do not print the value, which may contain a password.
   const problem = 'is not a valid proxy URL';
-  throw new MurmurError({
-    code: 'CONFIG_INVALID',
-    field,
-    problem,
-    hint: 'use a URL such as http://proxy.example:3128',
-  });
+  throw configError(field, problem, 'use a URL such as http://proxy.example:3128');
 }
 
 /** Describes a proxy's answer to a CONNECT request that it did not grant. */

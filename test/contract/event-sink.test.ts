@@ -9,7 +9,7 @@ import { ThinnedSink } from '../../runner/events/thinned-sink.ts';
 import { RunFolder } from '../../runner/local/run-folder.ts';
 import { EventFeed } from '../../runner/results/sinks/event-feed.ts';
 import { LiveView } from '../../runner/results/sinks/live-view.ts';
-import { JsonLines, PeerLines } from '../../runner/results/sinks/peer-lines.ts';
+import { jsonLines, peerLines } from '../../runner/results/sinks/peer-lines.ts';
 import { PrometheusMetrics } from '../../runner/results/sinks/prometheus.ts';
 import { eventsFile, runSinks } from '../../runner/results/sinks/sinks.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
@@ -106,14 +106,14 @@ const liveView = () =>
     time: systemClock,
   });
 const sinks: Record<string, (folder: RunFolder) => EventSink> = {
-  'JSON lines': () => new JsonLines(ignore),
-  'lines on the terminal': () => new PeerLines(ignore, 'accuracy'),
+  'JSON lines': () => jsonLines(ignore),
+  'lines on the terminal': () => peerLines(ignore, 'accuracy'),
   'events.jsonl': eventsFile,
   metrics: () => new RunMetrics(manifest),
   'metrics for Prometheus': () => new PrometheusMetrics(),
   'events over HTTP': () => new EventFeed(manifest),
   'the live view': liveView,
-  'a thinned log': () => new ThinnedSink(new JsonLines(ignore)),
+  'a thinned log': () => new ThinnedSink(jsonLines(ignore)),
 };
 
 async function inRunFolder(action: (folder: RunFolder) => Promise<void>): Promise<void> {

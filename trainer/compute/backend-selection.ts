@@ -1,5 +1,5 @@
 import type { BackendName } from '../../src/config/backends.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { backendUnavailable, MurmurError } from '../../src/support/errors.ts';
 import type { Topology } from '../models/model-spec.ts';
 import { isGpu } from './compute.ts';
 
@@ -35,12 +35,7 @@ export async function selectBackend(
       return { backend, fallbacks: failures.map((failure) => `backend ${failure}; using ${backend} instead`) };
     }
   }
-  throw new MurmurError({
-    code: 'BACKEND_UNAVAILABLE',
-    backend: candidates.join(', '),
-    problem: failures.join(', ') || 'none is installed',
-    hint: 'run murmur doctor',
-  });
+  throw backendUnavailable(candidates.join(', '), failures.join(', ') || 'none is installed', 'run murmur doctor');
 }
 
 /** Converts a thrown error into a failed trial with a one-line description. */

@@ -1,6 +1,6 @@
 import { enableProdMode, getBackend, setBackend } from '@tensorflow/tfjs-core';
 import { type BackendName, backendNames } from '../../src/config/backends.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { backendUnavailable, isFailure, MurmurError } from '../../src/support/errors.ts';
 import { loadKernels, useKernels } from './kernel-set.ts';
 import { NATIVE_ENGINE } from './tensorflow/native-builds.ts';
 import { loadNativeTensorFlow } from './tensorflow/native-tensorflow.ts';
@@ -146,5 +146,5 @@ function removeCrashHandlersSince(before: ReadonlySet<Handler>): void {
 
 function unavailable(backend: string, problem: string): MurmurError {
   const hint = `omit the backend to select the best available one, or use one of ${backendNames.join(', ')}`;
-  return new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend, problem, hint });
+  return backendUnavailable(backend, problem, hint);
 }

@@ -39,53 +39,37 @@ export interface Shrunk {
  *
  * @param loss the allowed drop in accuracy, as a fraction; for other tasks, the allowed increase in loss or error
  */
-export function shrinkContainer(
+export async function shrinkContainer(
   container: Container,
   { loss, search }: Pick<ShrinkInit, 'loss' | 'search'>,
-  components: EvaluationComponents,
+  { dataset, openCompute }: EvaluationComponents,
 ): Promise<Shrunk> {
   const { topology } = container.model;
-  return withTestSet(topology, components, async (compute, samples, { metrics: [metric] }) => {
-    const scoreOn = async (parameters: Float32Array, by: Minibatch) =>
-      (await compute.evaluate(parameters, by))[metric]!;
-    const meritOf = async (parameters: Float32Array, by: Minibatch) => merit(await scoreOn(parameters, by), metric);
-    const accuracyOf = (parameters: Float32Array) => meritOf(parameters, samples.subset);
-    const { layout, multiplyAdds } = modelSpecOf(topology);
-    const trained = parametersOf(container);
-    const seen = firstOf(samples.subset, Math.ceil(MAX_ACTIVATIONS / largestLayer(topology)));
-    const layerInputs = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
-    const trialCost = multiplyAdds * samples.subset.count;
-    const curvature = { model: compute, samples: samples.subset, layerInputs };
-    const goal = { loss, accuracyOf, dropOf: await dropBound(trained, samples.subset, meritOf) };
-    const tensors = await shrink(container.tensors, { ...curvature, ...goal, layout, trialCost, search });
-    const smaller = { ...container, tensors };
-    const rest = otherHalf(samples);
-    return {
-      container: smaller,
-      samples: rest.count,
-      metric,
-      scoreBefore: await scoreOn(parametersOf(container), rest),
-      score: await scoreOn(parametersOf(smaller), rest),
-    };
-  });
-}
-
-/**
- * Calls `use` with a compute backend and the test samples, half of which form the evaluation subset. Throws
- * CONFIG_INVALID if the data do not fit the model.
- */
-async function withTestSet<T>(
-  topology: Topology,
-  { dataset, openCompute }: EvaluationComponents,
-  use: (compute: Compute, samples: EvaluationSamples, task: Task) => Promise<T>,
-): Promise<T> {
   const task = taskOfTestSet(topology, dataset);
-  const compute = await openCompute(topology, task);
-  try {
-    return await use(compute, evaluationSamples(dataset, dataset.test.count >> 1, seededRandom(0)), task);
-  } finally {
-    compute.dispose();
-  }
+  const [metric] = task.metrics;
+  using cleanup = new DisposableStack();
+  const compute = cleanup.adopt(await openCompute(topology, task), (opened) => opened.dispose());
+  const samples = evaluationSamples(dataset, dataset.test.count >> 1, seededRandom(0));
+  const scoreOn = async (parameters: Float32Array, by: Minibatch) => (await compute.evaluate(parameters, by))[metric]!;
+  const meritOf = async (parameters: Float32Array, by: Minibatch) => merit(await scoreOn(parameters, by), metric);
+  const accuracyOf = (parameters: Float32Array) => meritOf(parameters, samples.subset);
+  const { layout, multiplyAdds } = modelSpecOf(topology);
+  const trained = parametersOf(container);
+  const seen = firstOf(samples.subset, Math.ceil(MAX_ACTIVATIONS / largestLayer(topology)));
+  const layerInputs = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
+  const trialCost = multiplyAdds * samples.subset.count;
+  const curvature = { model: compute, samples: samples.subset, layerInputs };
+  const goal = { loss, accuracyOf, dropOf: await dropBound(trained, samples.subset, meritOf) };
+  const tensors = await shrink(container.tensors, { ...curvature, ...goal, layout, trialCost, search });
+  const smaller = { ...container, tensors };
+  const rest = otherHalf(samples);
+  return {
+    container: smaller,
+    samples: rest.count,
+    metric,
+    scoreBefore: await scoreOn(parametersOf(container), rest),
+    score: await scoreOn(parametersOf(smaller), rest),
+  };
 }
 
 /** Returns the number of activations per sample in the largest layer. */

@@ -1,7 +1,7 @@
 import { gpuForRank } from '../../runner/local/gpu-assignment.ts';
 import { type NvidiaGpu, nvidiaGpus } from '../../runner/local/nvidia-gpus.ts';
 import type { BackendName } from '../../src/config/backends.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { backendUnavailable, type MurmurError } from '../../src/support/errors.ts';
 import { isGpu } from '../compute/compute.ts';
 import { nativeBuilds } from '../compute/tensorflow/native-builds.ts';
 
@@ -17,12 +17,7 @@ export function unsupportedGpuError(gpus = nvidiaGpus()): MurmurError | null {
   if (gpus.length === 0 || gpus.some(runsTensorFlow)) return null;
   const { name, capability } = gpus[0]!;
   const problem = `${name} has compute capability ${capability.toFixed(1)}, but TensorFlow runs only on 6.0 to 9.0`;
-  return new MurmurError({
-    code: 'BACKEND_UNAVAILABLE',
-    backend: 'tensorflow-gpu',
-    problem,
-    hint: 'run murmur setup webgpu instead',
-  });
+  return backendUnavailable('tensorflow-gpu', problem, 'run murmur setup webgpu instead');
 }
 
 /** Warns if a peer has chosen the CPU because nobody has set up its GPU. */

@@ -9,7 +9,7 @@ import { createFreshFolder, folderName } from '../../runner/local/run-folder.ts'
 import type { HttpAddress } from '../../runner/results/http-server.ts';
 import { readRun } from '../../runner/results/logs/read-run.ts';
 import { AppendedLog } from '../../runner/results/sinks/appended-log.ts';
-import { JsonLines, PeerLines } from '../../runner/results/sinks/peer-lines.ts';
+import { jsonLines, peerLines } from '../../runner/results/sinks/peer-lines.ts';
 import type { SummaryLine } from '../../runner/results/summary/summary-line.ts';
 import { timeLines } from '../../runner/results/summary/summary-lines.ts';
 import { configError } from '../../src/support/errors.ts';
@@ -60,7 +60,7 @@ export async function peerSinks(
   events: string | null,
 ): Promise<EventSink> {
   const print = (line: string) => void process.stdout.write(`${line}\n`);
-  const lines = json ? new JsonLines(print) : new PeerLines(print, manifest.target.metric);
+  const lines = json ? jsonLines(print) : peerLines(print, manifest.target.metric);
   const logs = thinnedUnlessSupervised(combineSinks([lines, ...(events === null ? [] : [new AppendedLog(events)])]));
   if (metrics === undefined) return logs;
   // Imported on demand, because the Prometheus client is slow to load.

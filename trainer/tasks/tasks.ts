@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { lookUpRegistered } from '../../src/support/registered.ts';
 import { classification, nextToken } from './classification.ts';
 import { labels } from './labels.ts';
@@ -24,7 +24,7 @@ export function taskOf({
     const takes = [...tasks].filter(([, each]) => (each.settings as readonly string[]).includes(key));
     const problem = `is not supported by the ${name} task`;
     const hint = `remove it, or set task.name to ${takes.map(([other]) => other).join(' or ')}`;
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: `task.${key}`, problem, hint });
+    throw configError(`task.${key}`, problem, hint);
   }
   return kind.create(settings);
 }

@@ -12,40 +12,22 @@ import {
   formatSeconds,
 } from '../../../src/support/format.ts';
 import { printable } from '../../../src/support/printable.ts';
-import { type EventSink, isRunnerEvent, type RunEvent } from '../../events/event-sink.ts';
+import { type EventSink, isRunnerEvent } from '../../events/event-sink.ts';
 import { replicaText } from '../summary/logged-values.ts';
 
-/** Prints each event of a peer as one human-readable line. */
-export class PeerLines implements EventSink {
-  readonly #print: (line: string) => void;
-  readonly #metric: MetricName;
-
-  /** @param metric the metric of the run's target */
-  constructor(print: (line: string) => void, metric: MetricName) {
-    this.#print = print;
-    this.#metric = metric;
-  }
-
-  event(event: RunEvent): void {
-    if (!isRunnerEvent(event)) this.#print(eventLine(event, this.#metric));
-  }
-
-  end(): void {}
+/** Prints each event of a peer as one human-readable line, with the score in the metric of the run's target. */
+export function peerLines(print: (line: string) => void, metric: MetricName): EventSink {
+  return {
+    event(event) {
+      if (!isRunnerEvent(event)) print(eventLine(event, metric));
+    },
+    end() {},
+  };
 }
 
 /** Prints each event as one line of JSON. */
-export class JsonLines implements EventSink {
-  readonly #print: (line: string) => void;
-
-  constructor(print: (line: string) => void) {
-    this.#print = print;
-  }
-
-  event(event: RunEvent): void {
-    this.#print(JSON.stringify(event));
-  }
-
-  end(): void {}
+export function jsonLines(print: (line: string) => void): EventSink {
+  return { event: (event) => print(JSON.stringify(event)), end() {} };
 }
 
 const memberChange = { joined: 'joined', silent: 'stopped responding', back: 'is back', left: 'left' } as const;

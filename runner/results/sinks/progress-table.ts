@@ -33,9 +33,8 @@ function peerRow(peer: PeerMetrics, figures: readonly Column<PeerMetrics>[]): st
 /** The median, minimum and maximum of each column, computed separately. The last column counts peers by state. */
 function spreadRows(peers: readonly PeerMetrics[], figures: readonly Column<PeerMetrics>[]): string[][] {
   const spreads = figures.map(({ of }) => spread(peers.flatMap((peer) => of(peer) ?? [])));
-  const states = new Map<string, number>();
-  for (const state of peers.map(peerState)) states.set(state, (states.get(state) ?? 0) + 1);
-  const counts = [...states].sort(([, a], [, b]) => b - a).map(([state, count]) => `${formatCount(count)} ${state}`);
+  const states = [...Map.groupBy(peers, peerState)].sort(([, a], [, b]) => b.length - a.length);
+  const counts = states.map(([state, { length }]) => `${formatCount(length)} ${state}`);
   return (['median', 'min', 'max'] as const).map((which, line) => [
     which,
     ...figures.map(({ format }, column) => format(spreads[column]?.[which] ?? null)),

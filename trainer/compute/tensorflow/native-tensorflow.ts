@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import util from 'node:util';
 import { findBackend } from '@tensorflow/tfjs-core';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { backendUnavailable, MurmurError } from '../../../src/support/errors.ts';
 import { locateBuild, NATIVE_ENGINE, type NativeBackend, nativeBuilds } from './native-builds.ts';
 import { installTensorFlowKernels } from './tensorflow-kernels.ts';
 
@@ -72,5 +72,5 @@ function requireBuild(name: NativeBackend, folder: string | null): string | null
 }
 
 function unavailable(backend: NativeBackend, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend, problem, hint });
+  return backendUnavailable(backend, problem, hint);
 }

@@ -2,6 +2,7 @@ import * as core from '@tensorflow/tfjs-core';
 import { keep, type Tensor, tensor1d, tidy } from '@tensorflow/tfjs-core';
 import { type BackendName, backendNames } from '../../../src/config/backends.ts';
 import { sumOf } from '../../../src/kernels/matrices.ts';
+import { configError } from '../../../src/support/errors.ts';
 import type { Warning } from '../../../src/support/warnings.ts';
 import {
   type Compute,
@@ -19,7 +20,7 @@ import { microBatches } from '../micro-batches.ts';
 import '@tensorflow/tfjs-layers';
 import type { MetricName, Scores } from '../../../src/config/metrics.ts';
 import { isMeasured, isTrainable, type Layout } from '../../../src/config/variable-layout.ts';
-import { MurmurError } from '../../../src/support/errors.ts';
+import type { MurmurError } from '../../../src/support/errors.ts';
 import type { Minibatch } from '../../data/dataset.ts';
 import { elementCount } from '../../models/layers/layer.ts';
 import { type ModelSpec, modelSpecOf } from '../../models/model-spec.ts';
@@ -386,5 +387,5 @@ function perSampleLosses(task: Task, outputs: Float32Array, targets: Float32Arra
 }
 
 function invalidArgument(field: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
+  return configError(field, problem, hint);
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { MurmurError } from '../../../src/support/errors.ts';
+import { backendUnavailable, MurmurError } from '../../../src/support/errors.ts';
 import { locatePackage } from '../tensorflow/native-builds.ts';
 
 /** The backend's name in TensorFlow.js. */
@@ -49,7 +49,7 @@ export async function openGpu(folder: string | null, isForced: boolean): Promise
   const files = locateWebGpu(folder);
   if (files === null) {
     const hint = 'run: murmur setup webgpu';
-    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: WEBGPU, problem: 'it is not installed', hint });
+    throw backendUnavailable(WEBGPU, 'it is not installed', hint);
   }
   const { create, globals } = await import(pathToFileURL(files.dawn).href);
   Object.assign(globalThis, globals);

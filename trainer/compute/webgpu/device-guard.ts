@@ -1,4 +1,4 @@
-import { MurmurError } from '../../../src/support/errors.ts';
+import { backendUnavailable, MurmurError } from '../../../src/support/errors.ts';
 import { WEBGPU } from './adapter.ts';
 
 const ERROR_FILTERS = ['validation', 'out-of-memory', 'internal'] as const;
@@ -65,7 +65,7 @@ function requireFit(shape: readonly number[], maxBytes: number): void {
   if (bytes <= maxBytes) return;
   const needed = `a tensor of shape [${shape.join(', ')}] needs ${bytes.toLocaleString('en-US')} bytes`;
   const problem = `${needed}, but this GPU's limit for one buffer is ${maxBytes.toLocaleString('en-US')}`;
-  throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend: WEBGPU, problem, hint: SMALLER_HINT });
+  throw backendUnavailable(WEBGPU, problem, SMALLER_HINT);
 }
 
 /** Records the first error of a device. */
