@@ -30,21 +30,16 @@ export function inputChannels({ shape, outputAxis }: WeightShape): Groups {
   return { size: shape[axis] ?? 1, stride: productOf(shape.slice(axis + 1)) };
 }
 
-/**
- * Splits the entries `first` to `first + count` into runs. Entry `i` of a run, counted from `first`, belongs to the
- * group `group + step * (i - low)`.
- */
+/** Splits the first `count` entries into runs. Entry `i` of a run belongs to the group `group + step * (i - low)`. */
 export function forEachRun(
   { size, stride }: Groups,
-  first: number,
   count: number,
   visit: (low: number, high: number, group: number, step: 0 | 1) => void,
 ): void {
   const length = stride === 1 ? size : stride;
   for (let low = 0; low < count;) {
-    const position = first + low;
-    const high = Math.min(count, low + length - (position % length));
-    visit(low, high, Math.floor(position / (size * stride)) * stride + (position % stride), stride === 1 ? 0 : 1);
+    const high = Math.min(count, low + length - (low % length));
+    visit(low, high, Math.floor(low / (size * stride)) * stride + (low % stride), stride === 1 ? 0 : 1);
     low = high;
   }
 }

@@ -166,10 +166,6 @@ class Peer:
         self._transfer.download("buffers", weights.region(result["buffers"]))
         return {**result, "buffers": sorted({*offered, *ended["best"], *result["buffers"]})}
 
-    def read_shared(self, into: Region) -> None:
-        self.stream.wait_until_idle()
-        self._transfer.download("shared", into)
-
     def trainable(self) -> Region:
         return self._weights.region(self._order)
 

@@ -16,7 +16,7 @@ const SCALE_OFFSETS = [0, 1, -1];
 
 export function dequantize({ integers, scales }: ScaledIntegers, block: BlockShape): Uint8Array {
   const values = new Float32Array(integers.length);
-  forEachRun(groupsOf(block), 0, values.length, (low, high, start, step) => {
+  forEachRun(groupsOf(block), values.length, (low, high, start, step) => {
     for (let i = low, group = start; i < high; i++, group += step) values[i] = integers[i]! * scales[group]!;
   });
   return fromFloats(values, block.dtype as FloatType);
@@ -43,7 +43,7 @@ export function recoverIntegers(bytes: Uint8Array, block: BlockShape): ScaledInt
     const candidates = toFloats(new Uint8Array(Uint16Array.from(implied, (each) => each + offset).buffer), 'BF16');
     for (let group = 0; group < isOpen.length; group++) if (isOpen[group]) result.scales[group] = candidates[group]!;
     if (!result.scales.every((scale) => scale >= 0 && Number.isFinite(scale))) return null;
-    forEachRun(groups, 0, values.length, (low, high, start, step) => {
+    forEachRun(groups, values.length, (low, high, start, step) => {
       for (let i = low, group = start; i < high; i++, group += step) {
         if (isOpen[group] === 0) continue;
         const nearest = Math.floor(values[i]! / result.scales[group]! + 0.5) | 0;
@@ -52,7 +52,7 @@ export function recoverIntegers(bytes: Uint8Array, block: BlockShape): ScaledInt
     });
     const restored = wordsOf(dequantize(result, block), dtype);
     isOpen = new Uint8Array(largest.length);
-    forEachRun(groups, 0, values.length, (low, high, start, step) => {
+    forEachRun(groups, values.length, (low, high, start, step) => {
       for (let i = low, group = start; i < high; i++, group += step) if (restored[i] !== words[i]) isOpen[group] = 1;
     });
     if (!isOpen.includes(1)) return result;
