@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs';
-import { mkdir, mkdtempDisposable, open, opendir, rename, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, opendir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { MurmurError } from '../support/errors.ts';
 import { openFile } from './open-file.ts';
@@ -118,11 +118,12 @@ async function kindOfLink(path: string): Promise<FolderEntry['kind']> {
 
 async function replace(path: string, content: Uint8Array | AsyncIterable<Uint8Array>, mode = 0o666): Promise<void> {
   const folder = dirname(path);
+  let draftFolder: string | undefined;
   try {
     await mkdir(folder, { recursive: true });
     // A temporary folder next to the target gets a unique name and keeps the rename on one file system.
-    await using drafts = await mkdtempDisposable(join(folder, DRAFT_PREFIX));
-    const draft = join(drafts.path, basename(path));
+    draftFolder = await mkdtemp(join(folder, DRAFT_PREFIX));
+    const draft = join(draftFolder, basename(path));
     // Flush before renaming, so that a power failure cannot leave an empty file.
     await writeFile(draft, content, { flush: true, mode });
     await rename(draft, path);
@@ -130,6 +131,8 @@ async function replace(path: string, content: Uint8Array | AsyncIterable<Uint8Ar
     if (systemCode(error) === undefined) throw error;
     const { cause, hint } = explainWriteError(error, folder, 'use another folder');
     throw unwritable(path, `${hint} (${cause})`);
+  } finally {
+    if (draftFolder !== undefined) await rm(draftFolder, { recursive: true, force: true });
   }
 }
 

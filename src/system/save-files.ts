@@ -1,7 +1,7 @@
 /** Writes files to paths that the user has chosen, without destroying what is there. */
 
 import { accessSync, type BigIntStats, constants, fstatSync, statSync } from 'node:fs';
-import { mkdir, mkdtempDisposable, rename, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { configError, MurmurError } from '../support/errors.ts';
 import { tryOrNull } from '../support/try-or-null.ts';
@@ -36,10 +36,11 @@ export async function saveFiles(
   const paths = files.map(([path]) => path);
   for (const path of paths) requireReplaceable(path, options);
   let current = paths[0]!;
+  let drafts: string | undefined;
+  const draftOf = (path: string) => join(drafts!, basename(path));
   try {
     await mkdir(dirname(current), { recursive: true });
-    await using drafts = await mkdtempDisposable(join(dirname(current), DRAFT_PREFIX));
-    const draftOf = (path: string) => join(drafts.path, basename(path));
+    drafts = await mkdtemp(join(dirname(current), DRAFT_PREFIX));
     for (const [path, content] of files) {
       current = path;
       await writeFile(draftOf(path), content, { flush: true });
@@ -49,6 +50,8 @@ export async function saveFiles(
     return backup;
   } catch (error) {
     throw writeFailure(error, current, options.field);
+  } finally {
+    if (drafts !== undefined) await rm(drafts, { recursive: true, force: true });
   }
 }
 
