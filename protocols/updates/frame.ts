@@ -67,15 +67,13 @@ export function encodeFrame(frame: Frame): Uint8Array {
  * and signature are views of `bytes`. Throws MESSAGE_INVALID.
  */
 export function decodeFrame(bytes: Uint8Array, { layout, nowMs }: FrameContext): Frame {
-  if (bytes.length > maxFrameBytes(layout))
-    throw invalidFrame('length', 'exceeds the maximum frame size for this model');
+  if (bytes.length > maxFrameBytes(layout)) throw invalid('length', 'exceeds the maximum frame size for this model');
   const maxMagnitudes = MAGNITUDES_PER_TENSOR * layout.tensors.length;
   // Token limit: the tuple, its fields, the magnitudes, and the two halves of the fingerprint.
   const fields = unpackTuple(bytes, 1 + MAX_FIELDS + maxMagnitudes + 2);
-  if (fields === null) throw invalidFrame('form', 'is not a valid msgpack tuple');
-  if (fields[0] !== FRAME_VERSION) throw invalidFrame('version', 'is not supported');
-  if (fields.length < MIN_FIELDS || fields.length > MAX_FIELDS)
-    throw invalidFrame('form', 'has the wrong number of fields');
+  if (fields === null) throw invalid('form', 'is not a valid msgpack tuple');
+  if (fields[0] !== FRAME_VERSION) throw invalid('version', 'is not supported');
+  if (fields.length < MIN_FIELDS || fields.length > MAX_FIELDS) throw invalid('form', 'has the wrong number of fields');
 
   const to = integer('to', fields[1], 1, MAX_COUNT);
   const span = integer('span', fields[2], 1, to);
@@ -100,7 +98,7 @@ export function decodeFrame(bytes: Uint8Array, { layout, nowMs }: FrameContext):
 /** Returns the sequence numbers of a frame without knowing the model, as a relay has to. Throws MESSAGE_INVALID. */
 export function spanOf(bytes: Uint8Array): Pick<Frame, 'from' | 'to'> {
   const fields = unpackTuple(bytes, 1 + MAX_FIELDS + MAX_TENSORS + 2);
-  if (fields?.[0] !== FRAME_VERSION) throw invalidFrame('form', 'is not a frame of a supported version');
+  if (fields?.[0] !== FRAME_VERSION) throw invalid('form', 'is not a frame of a supported version');
   const to = integer('to', fields[1], 1, MAX_COUNT);
   return { from: to - integer('span', fields[2], 1, to), to };
 }
@@ -116,39 +114,39 @@ export function decodeUpdate(frame: Frame, layout: TensorLayout, unit: number): 
   return decodeInSlice(frame.code, frame, sliceContextOf(layout, range, unit));
 }
 
-export function invalidFrame(field: string, problem: string): MurmurError {
+function invalid(field: string, problem: string): MurmurError {
   return new MurmurError({ code: 'MESSAGE_INVALID', message: 'frame', field, problem });
 }
 
 function integer(field: string, value: unknown, min: number, max: number): number {
-  if (!Number.isInteger(value)) throw invalidFrame(field, 'is not an integer');
+  if (!Number.isInteger(value)) throw invalid(field, 'is not an integer');
   const number = value as number;
-  if (number < min || number > max) throw invalidFrame(field, `is not between ${min} and ${max}`);
+  if (number < min || number > max) throw invalid(field, `is not between ${min} and ${max}`);
   return number;
 }
 
 function bytesOf(field: string, value: unknown): Uint8Array {
-  if (!(value instanceof Uint8Array)) throw invalidFrame(field, 'is not a byte string');
+  if (!(value instanceof Uint8Array)) throw invalid(field, 'is not a byte string');
   return value;
 }
 
 function magnitudesOf(value: unknown, limit: number): number[] {
-  if (!Array.isArray(value)) throw invalidFrame('magnitudes', 'are not a list');
-  if (value.length > limit) throw invalidFrame('magnitudes', 'are too many for the tensors in the model');
-  if (!value.every(isMagnitude)) throw invalidFrame('magnitudes', 'a magnitude is out of bounds');
+  if (!Array.isArray(value)) throw invalid('magnitudes', 'are not a list');
+  if (value.length > limit) throw invalid('magnitudes', 'are too many for the tensors in the model');
+  if (!value.every(isMagnitude)) throw invalid('magnitudes', 'a magnitude is out of bounds');
   return value;
 }
 
 function fingerprintOf(value: unknown): Fingerprint | null {
   if (value === null) return null;
-  if (!Array.isArray(value) || value.length !== 2) throw invalidFrame('fingerprint', 'is not a pair');
+  if (!Array.isArray(value) || value.length !== 2) throw invalid('fingerprint', 'is not a pair');
   return [integer('fingerprint', value[0], 0, 2 ** 32 - 1), integer('fingerprint', value[1], 0, 2 ** 32 - 1)];
 }
 
 function signatureOf(value: unknown): Uint8Array | null {
   if (value === null) return null;
   const signature = bytesOf('signature', value);
-  if (signature.length !== SIGNATURE_BYTES) throw invalidFrame('signature', `is not ${SIGNATURE_BYTES} bytes long`);
+  if (signature.length !== SIGNATURE_BYTES) throw invalid('signature', `is not ${SIGNATURE_BYTES} bytes long`);
   return signature;
 }
 
