@@ -8,8 +8,7 @@ from typing import Any, ClassVar, NoReturn
 
 import torch
 import torch.distributed as dist
-from torch._C._distributed_c10d import FileStore, Store
-from torch.distributed import distributed_c10d
+from torch.distributed import FileStore, Store, distributed_c10d  # type: ignore[attr-defined]
 
 from . import trace
 from .mailbox import Mailbox
