@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { createReadStream, readFileSync } from 'node:fs';
+import { mkdir, mkdtempDisposable, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
 import type { BackendName } from '../../src/config/backends.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { runTool } from './tool.ts';
 
@@ -36,14 +37,10 @@ export async function install(
   if (!(await isInstalled(place, parts))) {
     await makeFolder(root);
     await removeAbandoned(root, clock.nowMs() - ABANDONED_MS);
-    const draft = await mkdtemp(join(root, DRAFT_PREFIX));
-    try {
-      await recordInstallation(draft, parts, await fill(draft));
-      await rm(place, { recursive: true, force: true });
-      await rename(draft, place);
-    } finally {
-      await rm(draft, { recursive: true, force: true });
-    }
+    await using draft = await mkdtempDisposable(join(root, DRAFT_PREFIX));
+    await recordInstallation(draft.path, parts, await fill(draft.path));
+    await rm(place, { recursive: true, force: true });
+    await rename(draft.path, place);
   }
   print(`installed in ${place}`);
 }
@@ -64,7 +61,7 @@ async function makeFolder(root: string): Promise<void> {
   await mkdir(root, { recursive: true }).catch((error: NodeJS.ErrnoException) => {
     const problem = `cannot create the folder ${root} (${error.code})`;
     const hint = 'set this variable to a writable folder';
-    throw new MurmurError({ code: 'CONFIG_INVALID', field: 'MURMUR_TENSORFLOW', problem, hint });
+    throw configError('MURMUR_TENSORFLOW', problem, hint);
   });
 }
 
@@ -94,20 +91,12 @@ export async function recordInstallation(folder: string, parts: readonly string[
 
 /** Whether a folder was built from these parts and its files still match their checksums. */
 export async function isInstalled(folder: string, parts: readonly string[]): Promise<boolean> {
-  const record = await readRecord(join(folder, RECORD));
+  const record = tryOrNull(() => recordSchema.parse(JSON.parse(readFileSync(join(folder, RECORD), 'utf8'))));
   if (record === null || record.parts.join() !== parts.join()) return false;
   for (const [file, sum] of Object.entries(record.files)) {
     if ((await sha256OfFile(join(folder, file)).catch(() => null)) !== sum) return false;
   }
   return true;
-}
-
-async function readRecord(path: string): Promise<z.infer<typeof recordSchema> | null> {
-  try {
-    return recordSchema.parse(JSON.parse(await readFile(path, 'utf8')));
-  } catch {
-    return null;
-  }
 }
 
 /** Returns a file's SHA-256 hash in hexadecimal. */

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { JOIN_HINT } from '../../runner/local/never-joined.ts';
 import { readLogs } from '../../runner/results/logs/merge-logs.ts';
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { configError, peerFailed } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { Notifier } from '../../src/support/notifier.ts';
+import { tryOrNull } from '../../src/support/try-or-null.ts';
 import { failureLine } from '../process/output-lines.ts';
 import { SIMULATOR_VARIABLE } from '../process/simulator-proxy.ts';
 import { type Copy, type CopyInit, startCopy } from '../script/copy.ts';
@@ -69,9 +70,7 @@ export class SimulatedCopy {
     const fail = () => {
       const cause = this.#latest ? 'copies take turns, so none may wait for another outside the swarm' : JOIN_HINT;
       const hint = `${cause}; see ${outputFile}, or raise --timeout (simulation.timeoutSeconds) if it is only slow`;
-      hung.abort(
-        new MurmurError({ code: 'PEER_FAILED', peer: `[${index}]`, problem: problemAfter(timeoutSeconds), hint }),
-      );
+      hung.abort(peerFailed(`[${index}]`, problemAfter(timeoutSeconds), hint));
     };
     const remind = () => {
       if (!this.#hasNotified)
@@ -116,7 +115,7 @@ export class SimulatedCopy {
 
 /** Kills a process. On Linux, that includes descendants outside its group, such as the workers of torchrun. */
 function killTree(pid: number): void {
-  const children = childrenOf(pid);
+  const children = tryOrNull(() => childrenOf(pid)) ?? [];
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
@@ -126,12 +125,8 @@ function killTree(pid: number): void {
 }
 
 function childrenOf(pid: number): number[] {
-  try {
-    const lists = readdirSync(`/proc/${pid}/task`).map((task) =>
-      readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'),
-    );
-    return lists.flatMap((list) => list.match(/\d+/g) ?? []).map(Number);
-  } catch {
-    return [];
-  }
+  const lists = readdirSync(`/proc/${pid}/task`).map((task) =>
+    readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'),
+  );
+  return lists.flatMap((list) => list.match(/\d+/g) ?? []).map(Number);
 }

@@ -98,8 +98,7 @@ export class UpdateLog {
    * has jumped, as it does after a snapshot. Requests for earlier updates can no longer be served.
    */
   restart(origin: OriginKey, at: number): void {
-    const log = this.#origins.get(origin) ?? { entries: [], floor: at, end: at };
-    this.#origins.set(origin, log);
+    const log = this.#origins.getOrInsert(origin, { entries: [], floor: at, end: at });
     if (log.end !== at) this.#startAt(log, at);
   }
 
