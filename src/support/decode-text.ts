@@ -2,7 +2,7 @@ import { analyse } from 'chardet';
 
 /** Number of leading bytes by which `detectEncoding` recognizes UTF-16. */
 export const ENCODING_HEAD_BYTES = 4;
-/** chardet takes 0.3 s per megabyte, so it gets only this many bytes more, from the first one that is not ASCII. */
+/** chardet takes 0.3 s per megabyte, so it gets only this many bytes more, of those that are not ASCII. */
 const SAMPLE_BYTES = 1024;
 
 const UNICODE = ['utf-8', 'utf-16le', 'utf-16be'] as const;
@@ -14,10 +14,9 @@ export type TextEncoding = (typeof UNICODE)[number] | 'windows-1252';
  * @param defaultEncoding the result for other bytes. A few accents are too little evidence to tell code pages apart.
  */
 export function detectEncoding(head: Uint8Array, defaultEncoding: TextEncoding = 'utf-8'): TextEncoding {
-  const firstNonAscii = head.findIndex((byte) => byte > 0x7f);
-  // An even offset keeps UTF-16 aligned.
-  const from = Math.max(ENCODING_HEAD_BYTES, firstNonAscii & ~1);
-  const sample = Buffer.concat([head.subarray(0, ENCODING_HEAD_BYTES), head.subarray(from, from + SAMPLE_BYTES)]);
+  const rest = Buffer.from(head.subarray(ENCODING_HEAD_BYTES)).toString('latin1');
+  const accents = rest.replace(/[\0-\x7f]+/g, ' ').slice(0, SAMPLE_BYTES);
+  const sample = Buffer.concat([head.subarray(0, ENCODING_HEAD_BYTES), Buffer.from(accents, 'latin1')]);
   const matches = analyse(sample).flatMap(({ name }) => UNICODE.filter((form) => form === name.toLowerCase()));
   return matches[0] ?? defaultEncoding;
 }

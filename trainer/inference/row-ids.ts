@@ -1,4 +1,3 @@
-import { readBatches, rowReader } from '../data/tables/row-batches.ts';
 import { isIdName } from '../data/tables/row-index.ts';
 import type { TableRows } from '../data/tables/table-rows.ts';
 import type { SampleIds } from './samples.ts';
@@ -27,18 +26,14 @@ export function withRowIds(rows: TableRows, isData: (position: number) => boolea
     .slice(0, MAX_CANDIDATES)
     // A column without a header is named by its number.
     .map((at) => ({ at, name: names[at] === `${at + 1}` ? 'index' : names[at]!, values: [] as string[] }));
-  const read = rowReader((take) =>
-    readBatches(
-      rows,
-      (batch) => {
-        for (const { at, values } of candidates) {
-          for (const row of batch.rows) values.push(batch.columns[at]!.textAt(row));
-        }
-        return take(batch);
+  const read: TableRows['read'] = (take) =>
+    rows.read(
+      (cells, place, shard) => {
+        for (const { at, values } of candidates) values.push(cells[at] ?? '');
+        return take(cells, place, shard);
       },
       { keepBlankRows: true },
-    ),
-  );
+    );
   const filled = () => candidates.filter(({ values }) => values.some((value) => value !== ''));
   return { rows: { ...rows, read }, ids: () => filled().find(isUnique) ?? filled()[0] };
 }

@@ -2,21 +2,12 @@ import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { fileText } from '../tables/file-text.ts';
 import { MAX_COLUMNS, tooWide } from '../tables/table-rows.ts';
-import {
-  type BatchedRecordFile,
-  isObject,
-  type RecordBatch,
-  type RecordColumn,
-  type RecordFile,
-  type ValueType,
-} from './records.ts';
+import { isObject, type RecordColumn, type RecordFile, type ValueType } from './records.ts';
 
 /** The longest JSON value that is parsed: one line of JSON Lines, or a whole file that holds one array. */
 const MAX_JSON_CHARACTERS = 2 ** 26;
 /** The keys in this many characters at the start of a file tell which kind of data it holds. */
 const SCHEMA_CHARACTERS = 2 ** 22;
-/** A batch has every column for each of its records, even if they have few keys, so it must stay small. */
-const GROUP_RECORDS = 256;
 const RECORDS_HINT = 'write one JSON object per line, as DataFrame.to_json(path, orient="records", lines=True) does';
 const IMAGE_NAME = /^(image|img|file_?name|image_(path|file))$/i;
 const IMAGE_VALUE = /^(data:image\/|iVBORw0KGg|\/9j\/)|\.(png|jpe?g|webp|bmp)$/i;
@@ -29,48 +20,27 @@ interface JsonRecord {
 }
 
 /** Opens JSON Lines, or a JSON array of objects, gzipped or not. Throws DATA_CORRUPT. */
-export async function openJson(file: LargeFile): Promise<BatchedRecordFile> {
-  const valueIn = (record: JsonRecord['record'], name: string) => (Object.hasOwn(record, name) ? record[name] : null);
+export async function openJson(file: LargeFile): Promise<RecordFile> {
   const read: RecordFile['read'] = async (names, visit) => {
-    for await (const records of jsonRecords(file)) {
-      for (const { record, location } of records) {
-        const values = names.map((name) => valueIn(record, name));
-        if (!visit(values, location)) return;
-      }
+    for await (const { record, location } of jsonRecords(file)) {
+      const values = names.map((name) => (Object.hasOwn(record, name) ? record[name] : null));
+      if (!visit(values, location)) return;
     }
   };
-  async function* batches(names: readonly string[]): AsyncGenerator<RecordBatch> {
-    for await (const records of jsonRecords(file)) {
-      const columns = names.map((name) => records.map(({ record }) => valueIn(record, name)));
-      yield { count: records.length, columns, locationOf: (row) => records[row]!.location };
-    }
-  }
   const columns = await columnsOf(file, SCHEMA_CHARACTERS);
-  return {
-    path: file.path,
-    columns,
-    allColumns: () => columnsOf(file, Number.POSITIVE_INFINITY),
-    read,
-    batches,
-  };
+  return { path: file.path, columns, allColumns: () => columnsOf(file, Number.POSITIVE_INFINITY), read };
 }
 
 /** Returns the keys that occur in this many characters at the start of a file. */
 async function columnsOf(file: LargeFile, characters: number): Promise<RecordColumn[]> {
   const types = new Map<string, ValueType | null>();
   let limit: number | null = null;
-  const add = ({ record, offset }: JsonRecord): boolean => {
+  for await (const { record, offset } of jsonRecords(file)) {
     limit ??= offset + characters;
-    if (offset > limit) return false;
-    for (const name in record) {
-      const known = types.get(name);
-      const type = typeOf(name, record[name]);
-      if (type !== known) types.set(name, merged(known, type));
-    }
+    if (offset > limit) break;
+    for (const [name, value] of Object.entries(record)) types.set(name, merged(types.get(name), typeOf(name, value)));
     if (types.size > MAX_COLUMNS) throw tooWide(file.path);
-    return true;
-  };
-  for await (const records of jsonRecords(file)) if (!records.every(add)) break;
+  }
   if (types.size === 0) throw unreadable(file.path, 'content', 'the file has no records', RECORDS_HINT);
   return [...types].map(([name, type]) => ({ name, type: type ?? 'other', classNames: null, isIndex: false }));
 }
@@ -90,28 +60,20 @@ function merged(first: ValueType | null | undefined, second: ValueType | null): 
   );
 }
 
-/** Yields the records in groups. Those above a malformed line come before its error, since a caller may need no more. */
-async function* jsonRecords(file: LargeFile): AsyncGenerator<JsonRecord[]> {
+async function* jsonRecords(file: LargeFile): AsyncGenerator<JsonRecord> {
   let number = 0;
   let offset = 0;
   let isFirst = true;
-  for await (const lines of linesOf(file)) {
-    const records: JsonRecord[] = [];
-    for (const line of lines) {
-      number++;
-      offset += line.length + 1;
-      if (line.trim() === '') continue;
-      const record = parse(line);
-      const location = `line ${number}`;
-      if (isFirst && (!isObject(record) || isContainer(record, file))) return yield* documentRecords(file, location);
-      if (!isObject(record)) {
-        yield records;
-        throw unreadable(file.path, location, 'this is not a JSON object', 'fix or delete the line');
-      }
-      isFirst = false;
-      if (records.push({ record, location, offset }) === GROUP_RECORDS) yield records.splice(0);
-    }
-    yield records;
+  for await (const line of linesOf(file)) {
+    number++;
+    offset += line.length + 1;
+    if (line.trim() === '') continue;
+    const record = parse(line);
+    const location = `line ${number}`;
+    if (isFirst && (!isObject(record) || isContainer(record, file))) return yield* documentRecords(file, location);
+    if (!isObject(record)) throw unreadable(file.path, location, 'this is not a JSON object', 'fix or delete the line');
+    isFirst = false;
+    yield { record, location, offset };
   }
 }
 
@@ -121,10 +83,10 @@ function isContainer(object: Record<string, unknown>, file: LargeFile): boolean 
 }
 
 /** Yields the records of a file that is a single JSON value. */
-async function* documentRecords(file: LargeFile, firstLine: string): AsyncGenerator<JsonRecord[]> {
+async function* documentRecords(file: LargeFile, firstLine: string): AsyncGenerator<JsonRecord> {
   let text = '';
-  for await (const lines of linesOf(file)) {
-    for (const line of lines) text += `${line}\n`;
+  for await (const line of linesOf(file)) {
+    text += `${line}\n`;
     if (text.length > MAX_JSON_CHARACTERS) throw tooLong(file);
   }
   const document = parse(text);
@@ -133,22 +95,19 @@ async function* documentRecords(file: LargeFile, firstLine: string): AsyncGenera
   if (!Array.isArray(records) || !records.every(isObject)) {
     throw unreadable(file.path, 'content', 'the JSON is not a list of records', RECORDS_HINT);
   }
-  for (let first = 0; first < records.length; first += GROUP_RECORDS) {
-    const group = records.slice(first, first + GROUP_RECORDS);
-    yield group.map((record, at) => ({ record, location: `record ${first + at + 1}`, offset: 0 }));
-  }
+  for (const [index, record] of records.entries()) yield { record, location: `record ${index + 1}`, offset: 0 };
 }
 
-async function* linesOf(file: LargeFile): AsyncGenerator<string[]> {
+async function* linesOf(file: LargeFile): AsyncGenerator<string> {
   let rest = '';
   for await (const piece of fileText(file)) {
     const lines = piece.split('\n');
     lines[0] = rest + lines[0];
     if (lines[0].length > MAX_JSON_CHARACTERS) throw tooLong(file);
     rest = lines.pop()!;
-    yield lines;
+    yield* lines;
   }
-  yield [rest];
+  yield rest;
 }
 
 /** Returns undefined for invalid JSON. The `NaN` and `Infinity` that Python writes become null. */

@@ -1,13 +1,13 @@
 import type { Disk, LargeFile } from '../../../src/system/disk.ts';
 import { openExisting, unreadable } from '../read-file.ts';
-import type { BatchedRecordFile } from './records.ts';
+import type { RecordFile } from './records.ts';
 
 export const JSON_NAME = /\.(jsonl|ndjson|json)(\.gz)?$/i;
 export const RECORDS_NAME = /\.(parquet|pq|(jsonl|ndjson|json)(\.gz)?)$/i;
 const JSON_START = /^\s*(\[\s*)?\{\s*"/;
 
 /** Opens a Parquet or JSON file, and returns null for any other format. Throws DATA_CORRUPT. */
-export async function openRecords(file: LargeFile): Promise<BatchedRecordFile | null> {
+export async function openRecords(file: LargeFile): Promise<RecordFile | null> {
   requireDownloaded(file);
   const start = startOf(file);
   // The parsers are imported lazily, so that peers with other kinds of data start faster.
@@ -18,7 +18,7 @@ export async function openRecords(file: LargeFile): Promise<BatchedRecordFile | 
 }
 
 /** Opens the Parquet or JSON file at a path. Throws DATA_MISSING, DATA_CORRUPT. */
-export async function openRecordsAt(disk: Disk, path: string): Promise<BatchedRecordFile> {
+export async function openRecordsAt(disk: Disk, path: string): Promise<RecordFile> {
   const records = await openRecords(await openExisting(disk, path));
   if (records !== null) return records;
   throw unreadable(path, 'content', 'the file is neither Parquet nor JSON', 'download or copy it again');

@@ -1,9 +1,8 @@
 import type { SchemaElement } from 'hyparquet';
 import { columnFinder, positionFinder } from '../tables/column-types.ts';
 import { durationText } from '../tables/durations.ts';
-import { withConvertedCells } from '../tables/row-batches.ts';
 import type { TablePreparation } from '../tables/table-preparation.ts';
-import type { TableRows } from '../tables/table-rows.ts';
+import { type TableRows, withConvertedCells } from '../tables/table-rows.ts';
 import { isObject } from './records.ts';
 
 const UNITS_PER_SECOND = new Map(

@@ -1,28 +1,24 @@
 import { basename } from 'node:path';
 import {
-  type ColumnChunk,
+  type Compressors,
+  type DecodedArray,
   type FileMetaData,
   type ParquetScan,
   parquetScan,
   parquetSchema,
   type SchemaTree,
 } from 'hyparquet';
-import { DEFAULT_PARSERS } from 'hyparquet/src/convert.js';
-import { getTreePath, isFlatColumn } from 'hyparquet/src/schema.js';
-import { countProgress, type ProgressCounter } from '../../../src/support/progress.ts';
+import { compressors } from 'hyparquet-compressors';
+import { countProgress } from '../../../src/support/progress.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
-import { codecs } from './parquet-codecs.ts';
 import { unitsPerSecondOf } from './parquet-durations.ts';
-import { PageCursor, pagesOf } from './parquet-pages.ts';
 import {
-  type BatchedRecordFile,
-  type ColumnValues,
   classNamesOf,
   type Features,
   isObject,
-  type RecordBatch,
   type RecordColumn,
+  type RecordFile,
   type RecordVisitor,
   type ValueType,
 } from './records.ts';
@@ -31,37 +27,52 @@ import {
  * The number of rows in the first read. Each later read is four times larger, so both short and long scans are cheap.
  */
 const FIRST_ROWS = 4096;
-const BATCH_ROWS = 8192;
 const NUMBER_TYPES = ['INT32', 'INT64', 'FLOAT', 'DOUBLE'];
 const IMAGE_NAME = /^(image|img|jpe?g|png|webp)(_?(bytes|data))?$/i;
 
+/**
+ * The decompressors, wrapped to accept the empty dictionary page of an all-null column, which the LZ4 decoder rejects.
+ */
+const codecs: Compressors = Object.fromEntries(
+  Object.entries(compressors).map(([codec, decompress]) => [
+    codec,
+    (input: Uint8Array, length: number) => (length === 0 ? new Uint8Array() : decompress(input, length)),
+  ]),
+);
+
 /** Opens a Parquet file, reading only its footer. Throws DATA_CORRUPT. */
-export function openParquet(file: LargeFile): Promise<BatchedRecordFile> {
+export function openParquet(file: LargeFile): Promise<RecordFile> {
   return guarded(file, async () => {
     const scan = await parquetScan({ file: bufferOf(file), compressors: codecs, utf8: false });
     return {
       path: file.path,
       columns: columnsOf(scan.metadata),
       read: (names, visit) => readRecords(file, scan, names, visit),
-      batches: batchReader(file, scan),
     };
   });
 }
 
-/** Reads values of any type, and only the pages that the first rows need if the visitor stops early. */
+/** Reads only the pages that the first rows need if the visitor stops early. */
 async function readRecords(
   file: LargeFile,
   { metadata, ranges, readColumn }: ParquetScan,
   names: readonly string[],
   visit: RecordVisitor,
 ): Promise<void> {
-  using progress = countRows(file, metadata);
+  using progress = countProgress(`reading ${basename(file.path)}`, 'row', Number(metadata.num_rows));
+  const { children } = parquetSchema(metadata);
+  const flatColumns = new Set(children.filter(isFlat).map(({ element }) => element.name));
+  const readValues = async (column: string, rowStart: number, rowEnd: number) => {
+    const values = await readColumn({ column, rowStart, rowEnd });
+    if (flatColumns.has(column)) requireValues(values, rowEnd - rowStart);
+    return values;
+  };
   let rows = FIRST_ROWS;
   for (const range of ranges) {
     for (let rowStart = range.rowStart; rowStart < range.rowEnd; rows *= 4) {
       const rowEnd = Math.min(rowStart + rows, range.rowEnd);
       const columns = await guarded(file, () =>
-        Promise.all(names.map(async (column) => readColumn({ column, rowStart, rowEnd }))),
+        Promise.all(names.map((column) => readValues(column, rowStart, rowEnd))),
       );
       for (let row = rowStart; row < rowEnd; row++) {
         const values = columns.map((column) => column[row - rowStart]);
@@ -73,64 +84,16 @@ async function readRecords(
   }
 }
 
-/** Opening a table decodes the first page of each column, which may be the whole file. The next read resumes there. */
-function batchReader(file: LargeFile, scan: ParquetScan): BatchedRecordFile['batches'] {
-  let paused: {
-    names: readonly string[];
-    first: IteratorResult<RecordBatch>;
-    rest: AsyncIterator<RecordBatch>;
-  } | null = null;
-  return async function* (names) {
-    using progress = countRows(file, scan.metadata);
-    const resumed = paused?.names === names ? paused : null;
-    const rest = resumed?.rest ?? batchesOf(file, scan, names);
-    let next = resumed?.first ?? (await rest.next());
-    paused = { names, first: next, rest };
-    while (!next.done) {
-      yield next.value;
-      paused = null;
-      progress.advance(next.value.count);
-      next = await rest.next();
-    }
-  };
-}
-
-async function* batchesOf(file: LargeFile, scan: ParquetScan, names: readonly string[]): AsyncGenerator<RecordBatch> {
-  const schema = parquetSchema(scan.metadata);
-  let rowEnd = 0;
-  for (const group of scan.metadata.row_groups) {
-    const rowStart = rowEnd;
-    rowEnd += Number(group.num_rows);
-    if (rowEnd <= rowStart) continue;
-    const chunks = Map.groupBy(group.columns, (chunk) => chunk.meta_data?.path_in_schema[0]);
-    const cursorOf = async (column: string) => {
-      const pages = flatPages(file, schema, chunks.get(column)?.[0]);
-      return new PageCursor(pages ?? [[...(await scan.readColumn({ column, rowStart, rowEnd }))]].values());
-    };
-    const cursors = await guarded(file, () => Promise.all(names.map(cursorOf)));
-    for (let first = rowStart; first < rowEnd; first += BATCH_ROWS) {
-      const count = Math.min(BATCH_ROWS, rowEnd - first);
-      const columns = await guarded(file, async () => cursors.map((cursor) => cursor.take(count)));
-      yield { count, columns, locationOf: (row) => `row ${first + row + 1}` };
-    }
+/** hyparquet returns null for a missing value of a flat column, and undefined where the file is damaged. */
+function requireValues(values: DecodedArray, count: number): void {
+  if (values.length < count) throw new Error('a column has fewer values than its row group has rows');
+  if (Array.isArray(values) && values.includes(undefined)) {
+    throw new Error('a row refers to a value that its page or dictionary lacks');
   }
 }
 
-/** Returns the pages of a column chunk, or null unless it is in this file and has one value per row. */
-function flatPages(file: LargeFile, schema: SchemaTree, chunk: ColumnChunk | undefined): Iterator<ColumnValues> | null {
-  if (chunk?.meta_data === undefined || chunk.file_path) return null;
-  const { path_in_schema: pathInSchema, type, codec, ...offsets } = chunk.meta_data;
-  const schemaPath = getTreePath(schema, pathInSchema);
-  if (!isFlatColumn(schemaPath)) return null;
-  const start = offsets.dictionary_page_offset || offsets.data_page_offset;
-  const bytes = bufferOf(file).slice(Number(start), Number(start + offsets.total_compressed_size));
-  const { element } = schemaPath.at(-1)!;
-  const options = { parsers: DEFAULT_PARSERS, compressors: codecs, utf8: false };
-  return pagesOf(bytes, { pathInSchema, schemaPath, element, type, codec, ...options });
-}
-
-function countRows(file: LargeFile, metadata: FileMetaData): ProgressCounter {
-  return countProgress(`reading ${basename(file.path)}`, 'row', Number(metadata.num_rows));
+function isFlat({ element, children }: SchemaTree): boolean {
+  return children.length === 0 && element.repetition_type !== 'REPEATED';
 }
 
 function columnsOf(metadata: FileMetaData): RecordColumn[] {

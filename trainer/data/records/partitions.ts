@@ -1,7 +1,6 @@
 import { basename, dirname } from 'node:path';
 import { unescape as percentDecoded } from 'node:querystring';
-import { computedCells, withColumns } from '../tables/row-batches.ts';
-import type { TableRows } from '../tables/table-rows.ts';
+import { mapRows, type TableRows } from '../tables/table-rows.ts';
 
 /** A folder of a Hive-partitioned table. Its name holds a column that the files below it omit. */
 const PARTITION = /^([^=]+)=(.*)$/s;
@@ -27,14 +26,10 @@ export function withPartitionColumns(file: string, rows: TableRows): TableRows {
     if (key !== 'split' && !rows.names.includes(key)) values.set(key, value === NULL_VALUE ? '' : value);
   }
   if (values.size === 0) return rows;
-  const added = [...values.values()].map((value) => computedCells(() => value));
-  return Object.assign(
-    withColumns(rows, (columns) => [...added, ...columns]),
-    {
-      names: [...values.keys(), ...rows.names],
-      head: rows.head.map((cells) => [...values.values(), ...cells]),
-      indexColumns: (rows.indexColumns ?? []).map((at) => at + values.size),
-      stringColumns: [...values.keys(), ...(rows.stringColumns ?? [])],
-    },
-  );
+  const widened = mapRows(rows, (cells) => [...values.values(), ...cells]);
+  return Object.assign(widened, {
+    names: [...values.keys(), ...rows.names],
+    indexColumns: (rows.indexColumns ?? []).map((at) => at + values.size),
+    stringColumns: [...values.keys(), ...(rows.stringColumns ?? [])],
+  });
 }

@@ -1,17 +1,14 @@
 import { unreadable } from '../read-file.ts';
-import { firstRows } from '../sampling/row-numbers.ts';
 import { droppedColumns } from '../tables/dropped-columns.ts';
-import { cellsIn, rowReader, withConvertedCells } from '../tables/row-batches.ts';
-import { type BatchReader, MAX_COLUMNS, type TableRows, tooWide } from '../tables/table-rows.ts';
-import { cellsOfColumn } from './record-cells.ts';
-import { type BatchedRecordFile, firstRecords, type RecordColumn } from './records.ts';
+import { MAX_COLUMNS, type TableRows, tooWide, withConvertedCells } from '../tables/table-rows.ts';
+import { firstRecords, type RecordColumn, type RecordFile } from './records.ts';
 
 const HEAD_ROWS = 200;
 /** A nested value can have thousands of numbers. */
 const NESTED_HEAD_ROWS = 20;
 
 /** Converts the scalar columns of a Parquet or JSON file to rows of strings, as in a CSV file. Throws DATA_CORRUPT. */
-export async function recordRows(file: BatchedRecordFile): Promise<TableRows> {
+export async function recordRows(file: RecordFile): Promise<TableRows> {
   const all = (await file.allColumns?.()) ?? file.columns;
   if (all.length > MAX_COLUMNS) throw tooWide(file.path);
   const isScalar = ({ type }: RecordColumn) => type !== 'nested' && type !== 'image';
@@ -23,20 +20,12 @@ export async function recordRows(file: BatchedRecordFile): Promise<TableRows> {
     throw unreadable(file.path, 'columns', 'every column holds lists or nested records', hint);
   }
   const names = columns.map(({ name }) => name);
-  const inBatches: BatchReader = async (take) => {
-    const converters = columns.map(cellsOfColumn);
-    for await (const batch of file.batches(names)) {
-      const cells = batch.columns.map((values, at) => converters[at]!(values));
-      if (!take({ columns: cells, rows: firstRows(batch.count), placeOf: batch.locationOf })) return;
-    }
-  };
-  const head: string[][] = [];
-  await inBatches((batch) => batch.rows.every((row) => head.push(cellsIn(batch, row)) < HEAD_ROWS));
+  const cellsOf = (values: readonly unknown[]) => values.map((value, at) => cellOf(value, columns[at]!));
   const nested = all.filter((column) => !isScalar(column));
   return {
     names,
     headed: true,
-    head,
+    head: (await firstRecords(file, names, HEAD_ROWS)).map(cellsOf),
     separator: null,
     indexColumns: columns.flatMap(({ isIndex }, at) => (isIndex ? [at] : [])),
     classNames: new Map(columns.flatMap(({ name, classNames }) => (classNames === null ? [] : [[name, classNames]]))),
@@ -49,8 +38,18 @@ export async function recordRows(file: BatchedRecordFile): Promise<TableRows> {
     imageColumns: nested.filter(({ type }) => type === 'image').map(({ name }) => name),
     notes: [],
     losses: droppedColumns(file.path, all.length, nested.map(withReason), 'give each value a column of its own'),
-    read: rowReader(inBatches),
+    read: (take) => file.read(names, (values, location) => take(cellsOf(values), location)),
   };
+}
+
+/** Returns the cell that a CSV file would have for a value. */
+function cellOf(value: unknown, { classNames }: RecordColumn): string {
+  if (value === null || value === undefined) return '';
+  if (classNames !== null && typeof value !== 'string')
+    return Number(value) < 0 ? '' : (classNames[Number(value)] ?? String(value));
+  if (value instanceof Date) return Number.isNaN(value.getTime()) ? '' : value.toISOString();
+  if (value instanceof Uint8Array) return new TextDecoder().decode(value);
+  return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }
 
 function withReason({ name, type }: RecordColumn): { name: string; detail: string } {

@@ -33,22 +33,6 @@ export interface RecordFile {
   read(names: readonly string[], visit: RecordVisitor): Promise<void>;
 }
 
-/** The values of a column. In a `Float64Array`, NaN marks a missing value. */
-export type ColumnValues = Float64Array | readonly unknown[];
-
-/** The named columns of consecutive rows. */
-export interface RecordBatch {
-  readonly count: number;
-  readonly columns: readonly ColumnValues[];
-  locationOf(row: number): string;
-}
-
-/** A file whose records can also be read by column, which is faster for tables. */
-export interface BatchedRecordFile extends RecordFile {
-  /** Yields the named columns in batches, each valid until the next. Throws DATA_CORRUPT. */
-  batches(names: readonly string[]): AsyncIterable<RecordBatch>;
-}
-
 /** Returns the named columns of the first `count` rows. */
 export async function firstRecords(file: RecordFile, names: readonly string[], count: number): Promise<unknown[][]> {
   const rows: unknown[][] = [];

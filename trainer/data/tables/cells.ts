@@ -120,19 +120,7 @@ const MONTH_NAMED = new RegExp(
 );
 const DAY_MILLISECONDS = 86_400_000;
 
-/** Dates as programs write them. Days after the 28th are checked by `daysOf`. */
-const ISO_DATE = /^[1-9]\d{3}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])(?:[T ]\d\d:\d\d:\d\d(?:\.\d+)?Z?)?$/;
-
-function isoDateOf(text: string): number {
-  const pairAt = (at: number) => 10 * (text.charCodeAt(at) - 0x30) + text.charCodeAt(at + 1) - 0x30;
-  const date = Date.UTC(100 * pairAt(0) + pairAt(2), pairAt(5) - 1, pairAt(8));
-  if (text.length === 10) return daysAfter(date, 0);
-  const seconds = text[19] === '.' ? Number.parseFloat(text.slice(17)) : pairAt(17);
-  return daysAfter(date, pairAt(11) * 60 + pairAt(14) + seconds / 60);
-}
-
 function dateOf(text: string, dayFirst: boolean): number {
-  if (ISO_DATE.test(text)) return isoDateOf(text);
   const leading = YEAR_FIRST.exec(text);
   if (leading !== null) return daysOf(leading[1]!, leading[3]!, leading[4]!, leading.slice(5));
   const named = MONTH_NAMED.exec(text);
@@ -155,24 +143,6 @@ function daysOf(year: string, month: string, day: string, time: readonly (string
   const hours = half === undefined ? Number(hour) : (Number(hour) % 12) + (half.toUpperCase() === 'PM' ? 12 : 0);
   const [, ahead, zoneHours, zoneMinutes] = /^([-+])(\d\d):?(\d\d)$/.exec(zone ?? '') ?? [];
   const offset = ahead === undefined ? 0 : Number(`${ahead}1`) * (Number(zoneHours) * 60 + Number(zoneMinutes));
-  return daysAfter(date, hours * 60 + Number(minute) + Number(second.replace(',', '.')) / 60 - offset);
-}
-
-/** The times whose years have four digits. */
-const [FIRST_TIME, END_TIME] = [Date.UTC(1000, 0), Date.UTC(10_000, 0)];
-
-/**
- * Returns what `parseCell` makes of a time in ISO format, to the last bit. Returns NaN unless its year has four digits.
- *
- * @param time milliseconds since 1970
- */
-export function daysAt(time: number): number {
-  if (!(time >= FIRST_TIME && time < END_TIME)) return Number.NaN;
-  const date = Math.floor(time / DAY_MILLISECONDS) * DAY_MILLISECONDS;
-  const minutes = Math.floor((time - date) / 60_000);
-  return daysAfter(date, minutes + (time - date - minutes * 60_000) / 1000 / 60);
-}
-
-function daysAfter(date: number, minutes: number): number {
+  const minutes = hours * 60 + Number(minute) + Number(second.replace(',', '.')) / 60 - offset;
   return (date + minutes * 60_000) / DAY_MILLISECONDS;
 }

@@ -5,14 +5,13 @@ import { evenSampleOf } from '../sampling/even-sample.ts';
 import { holdoutSelector, holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { HASHED_SAMPLES } from '../sampling/holdout-record.ts';
 import { mergeRows } from '../sampling/merge-rows.ts';
-import { isMissing, POINT } from './cells.ts';
+import { isMissing } from './cells.ts';
 import { MAX_DISTINCT } from './column.ts';
 import type { FileColumns } from './infer-format.ts';
 import { holdsNoData } from './parse-rows.ts';
 import { readColumns } from './read-columns.ts';
-import { cellsIn, readBatches, rowReader } from './row-batches.ts';
 import { SubjectRows } from './subjects.ts';
-import type { BatchReader, RowBatch, TableRows } from './table-rows.ts';
+import type { TableRows } from './table-rows.ts';
 
 /** More than are hashed, because those whose target is not a number are skipped later. */
 const FIRST_HELD_OUT = 4 * HASHED_SAMPLES;
@@ -65,10 +64,7 @@ export async function readChosenRows(file: string, rows: TableRows, choice: RowC
     );
     return { table, ...labeled.positions(), ...labeled.findings() };
   }
-  await readBatches(
-    labeled.rows(() => false),
-    () => true,
-  );
+  await labeled.rows(() => false).read(() => true);
   const inFile = labeled.positions();
   const merged = mergeRows([inFile.train, inFile.test, inFile.firstHeldOut]);
   let stored = 0;
@@ -111,36 +107,28 @@ class LabeledScan {
   /** Returns the rows whose position among those with a target `isChosen`. */
   rows(isChosen: (position: number) => boolean): TableRows {
     const { target, subject, train, seed, holdsOut, isCompared, isClass } = this.#choice;
-    const isUnlabeled = (text: string) => isMissing(text) && !isClass(text);
     const most = isCompared && subject === undefined ? SAMPLES_PER_TEST * FIRST_HELD_OUT : Number.POSITIVE_INFINITY;
-    const inBatches: BatchReader = (take) => {
+    const read: TableRows['read'] = (take) => {
       const isHeldOut = holdsOut ? holdoutSelector(seed) : () => false;
       this.count = 0;
       this.#files.clear();
-      return readBatches(this.#all, (batch) => {
-        const { rows, shard = this.#file } = batch;
+      return this.#all.read((cells, place, shard = this.#file) => {
         if (!this.#files.has(shard)) this.#files.set(shard, { labeled: 0, unlabeled: 0 });
         const file = this.#files.get(shard)!;
-        const targets = batch.columns[target]!;
-        const numbers = new Float64Array(rows.length);
-        targets.readNumbers(rows, POINT, numbers);
-        const chosen = new Uint32Array(rows.length);
-        let length = 0;
-        for (let at = 0; at < rows.length && this.count < most; at++) {
-          const row = rows[at]!;
-          if (Number.isNaN(numbers[at]) && isUnlabeled(targets.textAt(row).trim())) {
-            this.#countUnlabeled(batch, row, file);
-            continue;
-          }
-          file.labeled++;
-          this.#subjects?.add(batch.columns[subject!]!.textAt(row).trim(), targets.textAt(row).trim());
-          if (train && !isHeldOut() && this.#targets.size < MAX_DISTINCT) this.#targets.add(targets.textAt(row).trim());
-          if (isChosen(this.count++)) chosen[length++] = row;
+        const value = cells[target]!.trim();
+        if (isMissing(value) && !isClass(value)) {
+          if (holdsNoData(cells)) return true;
+          file.unlabeled++;
+          file.firstUnlabeled ??= place.replace(/ of .*/s, '');
+          return true;
         }
-        return take({ ...batch, rows: chosen.subarray(0, length) }) && this.count < most;
+        file.labeled++;
+        this.#subjects?.add(cells[subject!]!.trim(), value);
+        if (train && !isHeldOut() && this.#targets.size < MAX_DISTINCT) this.#targets.add(value);
+        return (!isChosen(this.count++) || take(cells, place)) && this.count < most;
       });
     };
-    return { ...this.#all, read: rowReader(inBatches) };
+    return { ...this.#all, read };
   }
 
   /** Splits the rows after the first pass. */
@@ -160,12 +148,6 @@ class LabeledScan {
 
   findings(): Pick<ChosenRows, 'labeled' | 'losses' | 'targets' | 'subjectColumn'> {
     return { labeled: this.count, losses: this.#losses(), targets: this.#targets, subjectColumn: this.#subjectColumn };
-  }
-
-  #countUnlabeled(batch: RowBatch, row: number, file: FileRows): void {
-    if (holdsNoData(cellsIn(batch, row))) return;
-    file.unlabeled++;
-    file.firstUnlabeled ??= batch.placeOf(row).replace(/ of .*/s, '');
   }
 
   #losses(): DataLoss[] {

@@ -1,9 +1,7 @@
 import { categoryHash, categoryHashes } from './category-hash.ts';
 import { type CellFormat, isMissing, isMissingNumber, parseCell } from './cells.ts';
-import { type Cell, DistinctValue } from './distinct-value.ts';
 import { durationText } from './durations.ts';
 import { grown } from './grown.ts';
-import type { Cells } from './table-rows.ts';
 
 /** The maximum number of distinct values stored per column. Of further text values, only hashes are stored. */
 export const MAX_DISTINCT = 4096;
@@ -23,8 +21,18 @@ const MEASUREMENT = /^-?\d+\.\d{4,}$/;
 const NO_NUMBERS = new Float64Array(0);
 const NO_HASHES = new Uint32Array(0);
 
-/** The memory that `presentNumbers` reuses, because the first write to new memory takes longer than the copy. */
-let scratch = new WeakRef(NO_NUMBERS);
+/** A cell's text and its location in the file, such as "line 12". */
+export interface Cell {
+  readonly text: string;
+  readonly place: string;
+}
+
+/** One distinct value of a column, and the location of its first occurrence. */
+export interface DistinctValue extends Cell {
+  /** The number of cells that have this value. */
+  cells: number;
+  readonly code: number;
+}
 
 /** The callbacks through which a column infers its number format and locates its rows. */
 export interface ColumnContext {
@@ -52,13 +60,10 @@ export class Column {
   format: CellFormat | null = null;
   /** The error from inferring the number format. It is thrown only if the column is used. */
   failure: unknown = null;
-  /** Maps the key of a cell to its distinct value, and the trimmed texts of the first `#indexed` values too. */
-  readonly #known = new Map<string | number, DistinctValue>();
+  /** Maps both the raw and the trimmed text of a cell to its distinct value. */
+  readonly #known = new Map<string, DistinctValue>();
   readonly #context: ColumnContext;
   readonly #isCompact: boolean;
-  #indexed = 0;
-  /** Whether a cell has come as a text that a number might have too. Until then, numbers need no texts. */
-  #hasTexts = false;
   #codes: Uint8Array | Uint16Array = new Uint8Array(0);
   #numbers = NO_NUMBERS;
   /** For each row whose text is not stored, its hash without and with regard to case. Otherwise zeros. */
@@ -71,15 +76,11 @@ export class Column {
     this.#isCompact = isCompact;
   }
 
-  /** The number of rows that can be appended before the column might ask its context for a format. */
-  get room(): number {
-    const room = MAX_DISTINCT - this.texts.length;
-    return this.format === null && room >= 0 ? room : Number.POSITIVE_INFINITY;
-  }
-
-  append(cells: Cells, rows: Uint32Array): void {
-    const appended = this.format === null ? this.#appendTexts(cells, rows) : 0;
-    if (this.format !== null) this.#appendNumbers(cells, rows.subarray(appended), this.format);
+  append(cell: string, place: string): void {
+    const value = this.format === null ? (this.#known.get(cell) ?? this.#learn(cell, place)) : null;
+    if (value === null) this.#appendNumber(cell.trim(), this.format!, place);
+    else this.#appendText(cell, value);
+    this.count++;
   }
 
   /** Returns the value in a row, or null if the column is stored as numbers. */
@@ -137,19 +138,20 @@ export class Column {
 
   /** Returns a function that gives the number in a row, or NaN if the cell is not a number. */
   numbers(format: CellFormat): (row: number) => number {
-    if (this.format === null) return this.codes((value) => value.parse(format));
+    if (this.format === null) return this.codes(({ text }) => parseCell(text, format));
     const numbers = this.#numbers;
     return (row) => numbers[row]!;
   }
 
-  /** Returns the numbers in `rows`, without the cells that have none. They are valid until the next call on any column. */
+  /** Returns the numbers in `rows`, without the cells that have none. */
   presentNumbers(format: CellFormat, rows: Uint32Array): Float64Array {
-    const present = grown(scratch.deref() ?? NO_NUMBERS, rows.length);
-    scratch = new WeakRef(present);
-    const count =
-      this.format === null
-        ? copyPresent(this.#distinctNumbers(format), this.#codes, rows, present)
-        : copyPresent(this.#numbers, null, rows, present);
+    const numberIn = this.numbers(format);
+    const present = new Float64Array(rows.length);
+    let count = 0;
+    for (const row of rows) {
+      const value = numberIn(row);
+      if (!Number.isNaN(value)) present[count++] = value;
+    }
     return present.subarray(0, count);
   }
 
@@ -162,47 +164,19 @@ export class Column {
       (known === null ? hashOf(this.cellAt(row)) : (known[this.#codes[row]!] as number | null));
   }
 
-  #distinctNumbers(format: CellFormat): Float64Array {
-    const numbers = new Float64Array(this.texts.length);
-    for (const value of this.texts) numbers[value.code] = value.parse(format);
-    return numbers;
+  #appendText(cell: string, value: DistinctValue): void {
+    value.cells++;
+    if (value.code === MAX_DISTINCT) this.#storeHashes(this.count, cell.trim());
+    this.#codes = grown(this.#codes, this.count + 1);
+    this.#codes[this.count] = value.code;
   }
 
-  /** Appends cells until the column switches to numbers. Returns how many it has appended. */
-  #appendTexts(cells: Cells, rows: Uint32Array): number {
-    this.#codes = grown(this.#codes, this.count + rows.length);
-    for (let at = 0; at < rows.length; at++) {
-      const key = cells.keyAt(rows[at]!);
-      const value = this.#known.get(key) ?? this.#learn(key);
-      if (value === null) return at;
-      value.cells++;
-      if (value.code === MAX_DISTINCT) this.#storeHashes(this.count, String(key).trim());
-      this.#codes[this.count++] = value.code;
-    }
-    return rows.length;
-  }
-
-  #appendNumbers(cells: Cells, rows: Uint32Array, format: CellFormat): void {
-    this.#numbers = grown(this.#numbers, this.count + rows.length);
-    const first = this.count;
-    const numbers = this.#numbers.subarray(first, first + rows.length);
-    cells.readNumbers(rows, format, numbers);
-    for (let at = 0; at < rows.length; at++) {
-      if (!Number.isNaN(numbers[at])) continue;
-      this.count = first + at;
-      numbers[at] = this.#parse(cells.textAt(rows[at]!).trim(), format);
-    }
-    this.count = first + rows.length;
-  }
-
-  /** Parses the cell that is being appended, and records it if it is not a number. */
-  #parse(text: string, format: CellFormat): number {
-    if (isMissing(text)) return Number.NaN;
+  #appendNumber(text: string, format: CellFormat, place: string): void {
     const value = parseCell(text, format);
-    if (!needsHashes(value, format)) return value;
-    if (Number.isNaN(value) && !isMissingNumber(text)) this.stray ??= { text, place: this.placeOf(this.count) };
-    this.#storeHashes(this.count, text);
-    return value;
+    if (Number.isNaN(value) && !isMissingNumber(text)) this.stray ??= { text, place };
+    if (needsHashes(value, format) && !isMissing(text)) this.#storeHashes(this.count, text);
+    this.#numbers = grown(this.#numbers, this.count + 1);
+    this.#numbers[this.count] = value;
   }
 
   #storeHashes(row: number, text: string): void {
@@ -210,18 +184,12 @@ export class Column {
     [this.#hashes[2 * row], this.#hashes[2 * row + 1]] = categoryHashes(text);
   }
 
-  #learn(key: string | number): DistinctValue | null {
-    const needsNoText = typeof key === 'number' && Number.isFinite(key) && !this.#hasTexts;
-    const trimmed = needsNoText ? key : String(key).trim();
-    const isPlaceholder = typeof trimmed === 'string' && isMissing(trimmed);
-    if (typeof trimmed === 'string') {
-      this.#hasTexts ||= typeof key === 'string' && !isPlaceholder;
-      const known = this.#findText(trimmed);
-      if (known !== undefined && typeof key === 'number') this.#known.set(key, known);
-      if (known !== undefined) return known;
-    }
+  #learn(cell: string, place: string): DistinctValue | null {
+    const trimmed = cell.trim();
+    const known = this.#known.get(trimmed);
+    if (known !== undefined) return known;
     // Placeholders have few spellings, and a hash would not show that the value is missing.
-    if (this.texts.length > MAX_DISTINCT && !isPlaceholder) return this.texts[MAX_DISTINCT]!;
+    if (this.texts.length > MAX_DISTINCT && !isMissing(trimmed)) return this.texts[MAX_DISTINCT]!;
     const isFull = this.texts.length === MAX_DISTINCT;
     if (isFull) this.format = this.#finalReading();
     else if (this.#isCompact && (this.texts.length === MAX_DISTINCT_IF_WIDE || this.#startsWithMeasurements())) {
@@ -231,21 +199,13 @@ export class Column {
       this.#becomeNumbers(this.format);
       return null;
     }
-    const text = new DistinctValue(isFull ? OTHERS : trimmed, this.texts.length, this, this.count);
+    const text = { text: isFull ? OTHERS : trimmed, place, cells: 0, code: this.texts.length };
     if (text.code === 256) this.#codes = Uint16Array.from(this.#codes);
     this.texts.push(text);
-    if (isFull) return this.#learn(key);
+    if (isFull) return this.#learn(cell, place);
     this.#known.set(trimmed, text);
-    if (key !== trimmed) this.#known.set(key, text);
+    if (cell !== trimmed) this.#known.set(cell, text);
     return text;
-  }
-
-  #findText(text: string): DistinctValue | undefined {
-    for (; this.#indexed < this.texts.length; this.#indexed++) {
-      const value = this.texts[this.#indexed]!;
-      if (typeof value.key === 'number') this.#known.set(value.text, value);
-    }
-    return this.#known.get(text);
   }
 
   #startsWithMeasurements(): boolean {
@@ -263,7 +223,7 @@ export class Column {
   }
 
   #becomeNumbers(format: CellFormat): void {
-    const numbers = this.#distinctNumbers(format);
+    const numbers = this.texts.map(({ text }) => parseCell(text, format));
     this.stray = this.texts.find((value) => Number.isNaN(numbers[value.code]) && !isMissingNumber(value.text)) ?? null;
     this.#numbers = new Float64Array(this.#codes.length);
     for (let row = 0; row < this.count; row++) {
@@ -280,19 +240,4 @@ export class Column {
 /** Whether a cell's text cannot be told from its number. Durations have many spellings, and may be used as categories. */
 function needsHashes(value: number, { kind }: CellFormat): boolean {
   return Number.isNaN(value) || kind === 'duration';
-}
-
-/** Copies the numbers of `rows` that are not NaN, and returns their count. With `codes`, `numbers` has one per code. */
-function copyPresent(
-  numbers: Float64Array,
-  codes: Uint8Array | Uint16Array | null,
-  rows: Uint32Array,
-  into: Float64Array,
-): number {
-  let count = 0;
-  for (let at = 0; at < rows.length; at++) {
-    const value = numbers[codes === null ? rows[at]! : codes[rows[at]!]!]!;
-    if (!Number.isNaN(value)) into[count++] = value;
-  }
-  return count;
 }

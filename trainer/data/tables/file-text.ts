@@ -1,4 +1,3 @@
-import { isAscii, isUtf8 } from 'node:buffer';
 import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
@@ -9,8 +8,8 @@ import { fileChunks, unreadable } from '../read-file.ts';
 
 /** The start of a table that decides its encoding. */
 const HEAD_BYTES = 2 ** 22;
-/** Bytes that are undefined in Windows-1252. If they occur, the file uses some other encoding. */
-const UNDEFINED_BYTES = /[\x81\x8d\x8f\x90\x9d]/;
+/** What Windows-1252 makes of other encodings: bytes that it does not define, and the accents and quotes of UTF-8. */
+const GARBLED = /[\x81\x8d\x8f\x90\x9d]|Ã[¡-º¼„‡‰–œŸ]|â€/;
 
 /** Returns the encoding of a table, which Excel on Windows saves as Windows-1252. Throws DATA_CORRUPT. */
 export async function tableEncoding(file: LargeFile): Promise<TextEncoding> {
@@ -21,13 +20,9 @@ export async function tableEncoding(file: LargeFile): Promise<TextEncoding> {
     size += chunk.length;
     if (size >= HEAD_BYTES) break;
   }
-  const head = Buffer.concat(chunks);
-  const encoding = detectEncoding(head.subarray(0, ENCODING_HEAD_BYTES));
-  // The head of a longer file may end inside a character.
-  const end = size < HEAD_BYTES ? size : head.findLastIndex((byte) => byte < 0x80) + 1;
-  if (encoding !== 'utf-8' || isUtf8(head.subarray(0, end))) return encoding;
-  if (isMostlyUtf8(head)) throw invalid(file, 'the file is UTF-8 but has invalid bytes');
-  return 'windows-1252';
+  // Without a last line break, an accent at the end of the file could be the start of a longer character.
+  if (size < HEAD_BYTES) chunks.push(Buffer.from('\n'));
+  return detectEncoding(Buffer.concat(chunks), 'windows-1252');
 }
 
 /**
@@ -38,19 +33,13 @@ export async function tableEncoding(file: LargeFile): Promise<TextEncoding> {
  */
 export async function* fileText(file: LargeFile, encoding?: TextEncoding): AsyncGenerator<string> {
   using progress = countProgress(`reading ${basename(file.path)}`, 'byte', isGzipped(file) ? undefined : file.size);
-  let followsAscii = false;
   let decoder: InstanceType<typeof TextDecoder> | null = null;
   try {
     for await (const bytes of fileBytes(file)) {
       decoder ??= new TextDecoder(encoding ?? detectEncoding(bytes.subarray(0, ENCODING_HEAD_BYTES)), { fatal: true });
-      // After a whole character, ASCII needs no decoder, which is slower and returns strings of twice the size.
-      const text =
-        followsAscii && isAscii(bytes)
-          ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
-          : decoder.decode(bytes, { stream: true });
-      followsAscii = decoder.encoding === 'utf-8' && bytes.at(-1)! < 0x80;
-      if (encoding === 'windows-1252' && UNDEFINED_BYTES.test(text)) {
-        throw invalid(file, 'the file is neither Unicode nor Windows-1252');
+      const text = decoder.decode(bytes, { stream: true });
+      if (encoding === 'windows-1252' && GARBLED.test(text)) {
+        throw invalid(file, 'the file is neither valid UTF-8 nor Windows-1252');
       }
       yield text;
       progress.advance(bytes.length);
@@ -60,12 +49,6 @@ export async function* fileText(file: LargeFile, encoding?: TextEncoding): Async
     if (decoder === null || !(error instanceof TypeError)) throw error;
     throw invalid(file, `the file has bytes that are not ${decoder.encoding.toUpperCase()}`);
   }
-}
-
-/** Whether most non-ASCII characters are valid UTF-8, which Windows-1252 would garble. */
-function isMostlyUtf8(bytes: Buffer): boolean {
-  const letters = bytes.toString().match(/[^\0-\x7f]/g) ?? [];
-  return letters.filter((letter) => letter !== '\ufffd').length > letters.length / 2;
 }
 
 function invalid(file: LargeFile, problem: string): Error {

@@ -1,7 +1,6 @@
 import { unreadable } from '../read-file.ts';
 import { type CellFormat, cellFormats, durationFormats, isMissingNumber, parseCell } from './cells.ts';
-import { type Column, MAX_DISTINCT } from './column.ts';
-import type { Cell, DistinctValue } from './distinct-value.ts';
+import { type Cell, type Column, type DistinctValue, MAX_DISTINCT } from './column.ts';
 
 /** A column is numeric if at least this share of its cells are numbers. The other cells are then errors. */
 const NUMBERS_SHARE = 0.95;
@@ -98,17 +97,12 @@ export function holdsDurations(column: Column): boolean {
 /** Returns whether most cells of a numeric column are dates or percentages. Returns undefined for plain numbers. */
 export function unitOf({ texts }: Column, format: CellFormat): 'date' | 'percent' | undefined {
   if (format.kind === 'date') return 'date';
-  if (!texts.some(({ isPercentage }) => isPercentage)) return undefined;
   let balance = 0;
-  for (const value of texts) {
-    if (value.isPercentage) balance += value.cells;
-    else if (!isPlaceholder(value)) balance -= value.cells;
+  for (const { text, cells } of texts) {
+    if (text.endsWith('%')) balance += cells;
+    else if (!isMissingNumber(text)) balance -= cells;
   }
   return balance > 0 ? 'percent' : undefined;
-}
-
-function isPlaceholder({ key }: DistinctValue): boolean {
-  return typeof key === 'string' && isMissingNumber(key);
 }
 
 function resolveFormat(found: Evidence, column: Column, table: FileColumns): CellFormat {
@@ -153,7 +147,7 @@ function gatherEvidence({ texts }: Column): ColumnEvidence {
   let cells = 0;
   const others: DistinctValue[] = [];
   for (const each of texts) {
-    if (isPlaceholder(each)) continue;
+    if (isMissingNumber(each.text)) continue;
     cells += each.cells;
     if (!kinds.some((evidence) => addEvidence(evidence, each))) others.push(each);
   }
@@ -165,9 +159,9 @@ function gatherEvidence({ texts }: Column): ColumnEvidence {
 
 /** Adds a value to the evidence. Returns whether the value parses in at least one of the two formats. */
 function addEvidence(evidence: Evidence, text: DistinctValue): boolean {
-  const first = text.parse(evidence.formats[0]);
+  const first = parseCell(text.text, evidence.formats[0]);
   // Once a cell has ruled out the second format, others that fit the first tell nothing new.
-  const second = evidence.only[0] === null || Number.isNaN(first) ? text.parse(evidence.formats[1]) : first;
+  const second = evidence.only[0] === null || Number.isNaN(first) ? parseCell(text.text, evidence.formats[1]) : first;
   if (Number.isNaN(first) && Number.isNaN(second)) return false;
   if (Number.isNaN(second)) evidence.only[0] ??= text;
   else if (Number.isNaN(first)) evidence.only[1] ??= text;

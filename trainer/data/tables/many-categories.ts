@@ -1,6 +1,4 @@
-import { categoryHash } from './category-hash.ts';
-import { isMissing } from './cells.ts';
-import { type Column, MAX_DISTINCT } from './column.ts';
+import type { Column } from './column.ts';
 import { type HashedColumn, MAX_CATEGORIES, MAX_HASHED_INPUTS } from './table-preparation.ts';
 
 /**
@@ -28,28 +26,6 @@ export interface CategoryCounts {
 }
 
 export function countCategories(column: Column, rows: Uint32Array, caseSensitive: boolean): CategoryCounts {
-  const hasAllTexts = column.format === null && column.texts.length <= MAX_DISTINCT;
-  const { hashes, counts } = (hasAllTexts ? countTexts : countHashes)(column, rows, caseSensitive);
-  const cells = counts.reduce((sum, count) => sum + count, 0);
-  const missing = cells < rows.length;
-  return { name: column.name, caseSensitive, hashes, counts, cells, singles: occurring(counts, 1), missing };
-}
-
-type Tally = Pick<CategoryCounts, 'hashes' | 'counts'>;
-
-function countTexts(column: Column, rows: Uint32Array, caseSensitive: boolean): Tally {
-  const counts = new Map<number, number>();
-  for (const [code, count] of column.tally(rows).entries()) {
-    const { text } = column.texts[code]!;
-    if (count === 0 || isMissing(text)) continue;
-    const hash = categoryHash(text, caseSensitive);
-    counts.set(hash, (counts.get(hash) ?? 0) + count);
-  }
-  const hashes = Uint32Array.from(counts.keys()).sort();
-  return { hashes, counts: hashes.map((hash) => counts.get(hash)!) };
-}
-
-function countHashes(column: Column, rows: Uint32Array, caseSensitive: boolean): Tally {
   const hashIn = column.hashes(caseSensitive);
   const all = new Uint32Array(rows.length);
   let cells = 0;
@@ -64,7 +40,9 @@ function countHashes(column: Column, rows: Uint32Array, caseSensitive: boolean):
     if (distinct === 0 || all[at] !== all[distinct - 1]) all[distinct++] = all[at]!;
     tally[distinct - 1]!++;
   }
-  return { hashes: all.slice(0, distinct), counts: tally.slice(0, distinct) };
+  const [hashes, counts] = [all.slice(0, distinct), tally.slice(0, distinct)];
+  const missing = cells < rows.length;
+  return { name: column.name, caseSensitive, hashes, counts, cells, singles: occurring(counts, 1), missing };
 }
 
 /** Whether enough values repeat for a model to learn something from them. */

@@ -5,8 +5,7 @@ import { openExisting, unreadable } from '../read-file.ts';
 import { JSON_NAME, openRecords } from '../records/open-records.ts';
 import { withPartitionColumns } from '../records/partitions.ts';
 import { recordRows } from '../records/record-rows.ts';
-import { readBatches, rowReader, TextCells } from './row-batches.ts';
-import type { Cells, TableRows } from './table-rows.ts';
+import type { TableRows } from './table-rows.ts';
 
 /** Opens a CSV, Parquet, JSON or .xlsx file. The format is detected from the content. Throws DATA_CORRUPT. */
 export async function openRows(file: LargeFile): Promise<TableRows> {
@@ -51,7 +50,7 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
       const all = [...losses.values()].flat();
       return all.map((loss) => (loss.unit === 'row' ? { ...loss, total: Math.max(total, loss.total) } : loss));
     },
-    read: rowReader(async (take, options) => {
+    async read(take, options) {
       let wantsMore = true;
       total = 0;
       for (const path of paths) {
@@ -59,15 +58,11 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
         requireSameColumns(path, dataColumns(shard), paths[0]!, expected);
         const select = selector(shard, first.names);
         const suffix = shard === first ? '' : ` of ${relative(dirname(paths[0]!), path)}`;
-        await readBatches(
-          shard,
-          ({ columns, rows, placeOf }) => {
-            total += rows.length;
-            wantsMore = take({ columns: select(columns), rows, shard: path, placeOf: (row) => placeOf(row) + suffix });
-            return wantsMore;
-          },
-          options,
-        );
+        await shard.read((cells, place) => {
+          total++;
+          wantsMore = take(select(cells), place + suffix, path);
+          return wantsMore;
+        }, options);
         for (const note of shard.notes) laterNotes.add(note);
         // All shards have the same columns.
         losses.set(
@@ -76,7 +71,7 @@ export async function openShards(disk: Disk, paths: readonly string[]): Promise<
         );
         if (!wantsMore) return;
       }
-    }),
+    },
   };
 }
 
@@ -84,11 +79,11 @@ function dataColumns({ names, indexColumns = [] }: TableRows): string[] {
   return names.filter((_, at) => !indexColumns.includes(at));
 }
 
-/** Picks the named columns out of a shard's. Those that it lacks are empty. */
-function selector(shard: TableRows, names: readonly string[]): (columns: readonly Cells[]) => Cells[] {
+/** Picks the named cells out of a shard's row. Those that it lacks are empty. */
+function selector(shard: TableRows, names: readonly string[]): (cells: readonly string[]) => string[] {
   const positions = new Map(shard.names.map((name, at) => [name, at]));
   const picked = names.map((name) => positions.get(name) ?? -1);
-  return (columns) => picked.map((at) => columns[at] ?? new TextCells([], 0));
+  return (cells) => picked.map((at) => cells[at] ?? '');
 }
 
 function requireSameColumns(path: string, names: readonly string[], first: string, expected: readonly string[]): void {

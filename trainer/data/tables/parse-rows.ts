@@ -1,20 +1,47 @@
+import Papa from 'papaparse';
 import type { MurmurError } from '../../../src/support/errors.ts';
 import { unreadable } from '../read-file.ts';
 import { isMissing, isMissingNumber } from './cells.ts';
-import { type Delimiters, RowSplitter } from './row-splitter.ts';
 
-export interface ParsedRows extends Pick<RowSplitter, 'badQuote'> {
-  readonly rows: string[][];
+/** The cell and line delimiters of a text table. */
+export interface Delimiters {
+  readonly separator: string;
+  readonly newline: '\n' | '\r';
 }
 
-/** Parses the rows in `text`. Unless `whole` is true, the last row may be incomplete and is left unparsed. */
-export function parseRows(text: string, delimiters: Delimiters, whole: boolean): ParsedRows {
-  const splitter = new RowSplitter(delimiters);
-  splitter.split(text, whole);
-  return {
-    rows: Array.from({ length: splitter.count }, (_, row) => splitter.cellsIn(row)),
-    badQuote: splitter.badQuote,
-  };
+export interface ParsedRows {
+  readonly rows: string[][];
+  /** The offset in the text at which the next row starts. */
+  readonly end: number;
+  /** The row and text offset of the first malformed quote, if any. */
+  readonly badQuote: { readonly row: number; readonly index: number } | null;
+}
+
+/** Parses the rows in `text`. Unless `whole` is true, the last row may be incomplete and is left out. */
+export function parseRows(text: string, { separator, newline }: Delimiters, whole: boolean): ParsedRows {
+  const rows: string[][] = [];
+  const ends: number[] = [];
+  let badQuote: ParsedRows['badQuote'] = null;
+  // Papa Parse skips a byte-order mark without counting it.
+  const start = text.startsWith('\ufeff') ? 1 : 0;
+  Papa.parse<string[]>(whole ? text : text.slice(0, text.lastIndexOf(newline) + 1), {
+    delimiter: separator,
+    newline,
+    step({ data, errors, meta }) {
+      const error = errors.find(({ code }) => whole || code !== 'MissingQuotes');
+      if (error !== undefined) badQuote ??= { row: rows.length, index: start + error.index! };
+      rows.push(newline === '\n' ? withoutReturn(data) : data);
+      ends.push(start + meta.cursor);
+    },
+  });
+  if (!whole) rows.pop();
+  return { rows, end: ends[rows.length - 1] ?? 0, badQuote };
+}
+
+/** Removes the carriage return that a Windows line ending leaves in the last cell. */
+function withoutReturn(row: string[]): string[] {
+  const last = row.at(-1)!;
+  return last.endsWith('\r') ? row.with(-1, last.slice(0, -1)) : row;
 }
 
 export function misquoted(file: string, line: number): MurmurError {

@@ -5,9 +5,8 @@ import type { DataLoss } from '../data-loss.ts';
 import type { DataFields } from '../data-source.ts';
 import { unreadable } from '../read-file.ts';
 import { type CellFormat, isMissing, isMissingNumber } from './cells.ts';
-import { type Column, MAX_DISTINCT } from './column.ts';
+import { type Column, type DistinctValue, MAX_DISTINCT } from './column.ts';
 import type { ColumnSummary, ColumnType } from './column-types.ts';
-import type { DistinctValue } from './distinct-value.ts';
 import { droppedColumns } from './dropped-columns.ts';
 import { type FileColumns, holdsDurations, inferFormat, requireNumbers, unitOf } from './infer-format.ts';
 import { actsAsCodes, type TargetDistance } from './integer-codes.ts';
@@ -160,8 +159,7 @@ export function inputSummary(encodings: readonly PreparedColumn[]): ColumnSummar
 
 /** Whether a column holds codes: strings of digits, some of which have a leading zero. */
 export function hasLeadingZeros({ texts }: Column): boolean {
-  const isCode = ({ key }: DistinctValue) =>
-    typeof key === 'string' && /^0\d+(-\d{4})?$/.test(key) && /[1-9]/.test(key);
+  const isCode = ({ text }: DistinctValue) => /^0\d+(-\d{4})?$/.test(text) && /[1-9]/.test(text);
   return texts.some(isCode) && !texts.some(({ text }) => /^[-+]\d|\d[.,]\d/.test(text));
 }
 

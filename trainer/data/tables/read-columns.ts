@@ -2,10 +2,9 @@ import { unreadable } from '../read-file.ts';
 import { firstRows } from '../sampling/row-numbers.ts';
 import { Column, type ColumnContext } from './column.ts';
 import { type FileColumns, storageFormat, unambiguousFormat } from './infer-format.ts';
-import { readBatches } from './row-batches.ts';
 import { RowPlaces } from './row-places.ts';
 import { MAX_TEXT_LENGTH } from './table-preparation.ts';
-import type { RowBatch, TableRows } from './table-rows.ts';
+import type { TableRows } from './table-rows.ts';
 
 /** Tables with more columns store numbers compactly. */
 const WIDE_COLUMNS = 256;
@@ -36,25 +35,12 @@ export async function readColumns(file: string, rows: TableRows, target?: number
     const isCompact = names.length > WIDE_COLUMNS && at !== target;
     columns.push(new Column(name, context, { isIndex: indexes.has(at), isCompact }));
   }
-  await readBatches(rows, (batch) => {
-    places.append(batch);
-    appendBatch(columns, batch);
+  await rows.read((cells, place) => {
+    places.push(place);
+    for (let at = 0; at < columns.length; at++) columns[at]!.append(cells[at] ?? '', place);
     return true;
   });
   return { ...table, rows: firstRows(places.count) };
-}
-
-/**
- * Appends a batch one column at a time. A column that fills up may infer its format from the others, so all columns
- * reach that row together. Otherwise the result would depend on where batches end.
- */
-function appendBatch(columns: readonly Column[], { rows, columns: cells }: RowBatch): void {
-  for (let from = 0; from < rows.length;) {
-    const room = columns.reduce((least, column) => Math.min(least, column.room), rows.length);
-    const part = rows.subarray(from, from + Math.max(1, room));
-    for (let at = 0; at < columns.length; at++) columns[at]!.append(cells[at]!, part);
-    from += part.length;
-  }
 }
 
 function requireStorable(file: string, names: readonly string[]): void {

@@ -1,19 +1,11 @@
-import type { RowBatch } from './table-rows.ts';
-
 /** Stores the location of each row in its file, such as "line 12". Consecutive line numbers are run-length encoded. */
 export class RowPlaces {
   count = 0;
   readonly #runs: { row: number; prefix: string; first: number; suffix: string }[] = [];
 
-  /** Adds the rows of a batch. Their numbers ascend, so a run that reaches one row includes all rows before it. */
-  append({ rows, placeOf }: RowBatch): void {
-    const first = this.count;
-    const continues = (at: number) => this.#format(this.#runs.length - 1, first + at) === placeOf(rows[at]!);
-    for (let at = 0; at < rows.length; at++) {
-      if (this.#runs.length === 0 || !continues(at)) this.#startRun(first + at, placeOf(rows[at]!));
-      for (let step = 1; at + step < rows.length && continues(at + step); step *= 2) at += step;
-    }
-    this.count += rows.length;
+  push(place: string): void {
+    const row = this.count++;
+    if (this.#runs.length === 0 || this.#format(this.#runs.length - 1, row) !== place) this.#startRun(row, place);
   }
 
   at(row: number): string {

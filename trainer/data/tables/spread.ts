@@ -30,11 +30,15 @@ export interface Spread extends Moments {
 
 export function momentsOf(values: Float64Array): Moments {
   const mean = meanOf(values);
-  return { mean, deviation: Math.sqrt(squaredDistances(values, mean) / values.length) };
+  let squares = 0;
+  for (const value of values) squares += (value - mean) ** 2;
+  return { mean, deviation: Math.sqrt(squares / values.length) };
 }
 
 export function meanOf(values: Float64Array): number {
-  return sumOf(values) / values.length;
+  let sum = 0;
+  for (const value of values) sum += value;
+  return sum / values.length;
 }
 
 /**
@@ -74,39 +78,14 @@ export function clipped(value: number, limit: number): number {
 
 function describe(values: Float64Array): Moments & { maxDeviations: number; meanDeviations: number } {
   const { mean, deviation } = momentsOf(values);
-  return {
-    mean,
-    deviation,
-    maxDeviations: greatestDistance(values, mean) / deviation,
-    meanDeviations: totalDistance(values, mean) / values.length / deviation,
-  };
-}
-
-// Each of these loops has a function of its own. V8 discards the optimized code of a long loop when it reaches
-// statements that have not run before.
-
-function sumOf(values: Float64Array): number {
-  let sum = 0;
-  for (let at = 0; at < values.length; at++) sum += values[at]!;
-  return sum;
-}
-
-function totalDistance(values: Float64Array, center: number): number {
-  let sum = 0;
-  for (let at = 0; at < values.length; at++) sum += Math.abs(values[at]! - center);
-  return sum;
-}
-
-function squaredDistances(values: Float64Array, center: number): number {
-  let sum = 0;
-  for (let at = 0; at < values.length; at++) sum += (values[at]! - center) ** 2;
-  return sum;
-}
-
-function greatestDistance(values: Float64Array, center: number): number {
   let greatest = 0;
-  for (let at = 0; at < values.length; at++) greatest = Math.max(greatest, Math.abs(values[at]! - center));
-  return greatest;
+  let sum = 0;
+  for (const value of values) {
+    const distance = Math.abs(value - mean);
+    greatest = Math.max(greatest, distance);
+    sum += distance;
+  }
+  return { mean, deviation, maxDeviations: greatest / deviation, meanDeviations: sum / values.length / deviation };
 }
 
 function withoutOutliers(values: Float64Array): Float64Array {

@@ -1,7 +1,6 @@
 import { unreadable } from '../read-file.ts';
 import { cellFormats, isMissingNumber, parseCell } from './cells.ts';
-import { fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';
-import type { Delimiters } from './row-splitter.ts';
+import { type Delimiters, fitted, isBlank, misquoted, parseRows } from './parse-rows.ts';
 import { MAX_COLUMNS, tooWide } from './table-rows.ts';
 
 /** The maximum number of lines above the header, such as a title or a date. */

@@ -1,6 +1,5 @@
 import type { DataLoss } from '../data-loss.ts';
 import { unreadable } from '../read-file.ts';
-import type { CellFormat } from './cells.ts';
 
 /** The most columns that a table may have. */
 export const MAX_COLUMNS = 2 ** 15;
@@ -12,31 +11,6 @@ export function tooWide(file: string): Error {
 
 /** Receives a row and its location for error messages, and its file if the table has several. Returns false to stop reading. */
 export type RowTaker = (cells: readonly string[], place: string, shard?: string) => boolean;
-
-/** One column of a batch. A cell means what its text says, and the other methods only save creating that text. */
-export interface Cells {
-  textAt(row: number): string;
-  /** Returns the cell's text, or a number that `String` turns into it. */
-  keyAt(row: number): string | number;
-  /** Writes what `parseCell` makes of each row's trimmed text, or NaN where the caller has to parse it. */
-  readNumbers(rows: Uint32Array, format: CellFormat, into: Float64Array): void;
-}
-
-/** Rows of a table, by column. It is valid only until its taker returns. */
-export interface RowBatch {
-  readonly columns: readonly Cells[];
-  /** The positions of the rows in `columns`, in ascending order. */
-  readonly rows: Uint32Array;
-  /** The rows' file, if the table has several. */
-  readonly shard?: string | undefined;
-  /** Returns a row's location for error messages, such as "line 12". */
-  placeOf(row: number): string;
-}
-
-/** Returns false to stop reading. */
-export type BatchTaker = (batch: RowBatch) => boolean;
-
-export type BatchReader = (take: BatchTaker, options?: ReadOptions) => Promise<void>;
 
 /** The rows of a table as strings, independent of the file format. */
 export interface TableRows {
@@ -63,14 +37,8 @@ export interface TableRows {
   readonly notes: readonly string[];
   /** The rows, columns and sheets that the reader leaves out. Some are known only once all rows have been read. */
   readonly losses?: readonly DataLoss[];
-  readonly read: RowReader;
-}
-
-export interface RowReader {
   /** Passes each row to `take` in order, until `take` returns false. Throws DATA_CORRUPT. */
-  (take: RowTaker, options?: ReadOptions): Promise<void>;
-  /** Reads the same rows much faster. It belongs to the function, so that whatever replaces one replaces both. */
-  readonly inBatches?: BatchReader;
+  read(take: RowTaker, options?: ReadOptions): Promise<void>;
 }
 
 export interface ReadOptions {
@@ -79,4 +47,28 @@ export interface ReadOptions {
    * skipped.
    */
   readonly keepBlankRows?: boolean;
+}
+
+/** Returns a table whose rows have passed through `convert`. If that adds columns, the caller has to name them. */
+export function mapRows(rows: TableRows, convert: (cells: readonly string[]) => string[]): TableRows {
+  return {
+    ...rows,
+    head: rows.head.map(convert),
+    get notes() {
+      return rows.notes;
+    },
+    get losses() {
+      return rows.losses ?? [];
+    },
+    read: (take, options) => rows.read((cells, place, shard) => take(convert(cells), place, shard), options),
+  };
+}
+
+/** Rewrites the cells of the columns that have a converter. */
+export function withConvertedCells(
+  rows: TableRows,
+  converters: readonly (((text: string) => string) | undefined)[],
+): TableRows {
+  if (converters.every((each) => each === undefined)) return rows;
+  return mapRows(rows, (cells) => cells.map((text, at) => converters[at]?.(text) ?? text));
 }

@@ -2,14 +2,12 @@ import { MurmurError } from '../../../src/support/errors.ts';
 import type { DataFields } from '../data-source.ts';
 import { lookLikeQuantities, QUANTITIES_NOTE } from '../integer-targets.ts';
 import { type Reference, unknownClass } from '../reference.ts';
-import { firstRows } from '../sampling/row-numbers.ts';
 import { type CellFormat, POINT, parseCell } from './cells.ts';
 import { Column } from './column.ts';
 import { type ColumnType, positionFinder, resolveColumnTypes, unknownColumn } from './column-types.ts';
 import { type FileColumns, holdsDurations, inferFormat, majorityFormat, requireNumbers } from './infer-format.ts';
 import type { TargetDistance } from './integer-codes.ts';
 import { hasLeadingZeros, textsIn } from './prepare-columns.ts';
-import { TextCells } from './row-batches.ts';
 import { countsRows, isNamedIndex } from './row-index.ts';
 import { CASES_NOTE, hasFrequentCases, mergeSpellings } from './spellings.ts';
 import { spreadOf } from './spread.ts';
@@ -80,7 +78,7 @@ export function targetColumn(
 
 function looksLikeIndex({ names, head }: TableRows, at: number): boolean {
   const column = new Column(names[at]!, { inferFormat: () => null, unambiguousFormat: () => null, placeOf: () => '' });
-  column.append(new TextCells(head, at), firstRows(Math.min(head.length, SAMPLED_ROWS)));
+  for (const cells of head.slice(0, SAMPLED_ROWS)) column.append(cells[at] ?? '', '');
   return isNamedIndex(column) || (column.count >= MIN_COUNTED_ROWS && countsRows(column));
 }
 

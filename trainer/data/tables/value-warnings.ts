@@ -215,7 +215,7 @@ function unitFactor(
 }
 
 function mixedPercentProblem(column: Column, format: CellFormat, rows: Uint32Array): string | null {
-  if (column.format !== null || !column.texts.some(({ isPercentage }) => isPercentage)) return null;
+  if (column.format !== null || !column.texts.some(({ text }) => text.endsWith('%'))) return null;
   const isBare = (text: string) => !text.endsWith('%') && Math.abs(parseCell(text, format)) > 1;
   const bare = textsIn(column, rows).find(({ text }) => isBare(text));
   if (bare === undefined) return null;

@@ -1,6 +1,5 @@
-import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { daysAt, isMissing, isMissingNumber, parseCell } from '../../../../trainer/data/tables/cells.ts';
+import { isMissing, isMissingNumber, parseCell } from '../../../../trainer/data/tables/cells.ts';
 
 const point = (text: string) => parseCell(text, { kind: 'number', decimal: '.' });
 const comma = (text: string) => parseCell(text, { kind: 'number', decimal: ',' });
@@ -65,16 +64,4 @@ it('recognizes missing values, with extra placeholders in numeric columns', () =
   const amongNumbers = ['-', 'none', '.', 'unknown'];
   expect(amongNumbers.filter((text) => isMissing(text) || !isMissingNumber(text))).toEqual([]);
   expect(['0', 'no', 'a'].filter(isMissingNumber)).toEqual([]);
-});
-
-it('a time gives the same days as a number, in ISO format and in other formats', () => {
-  const times = fc.date({ min: new Date('1000-01-01'), max: new Date('9999-12-31'), noInvalidDate: true });
-  const property = fc.property(times, (time) => {
-    const text = time.toISOString();
-    expect(date(text)).toBe(date(text.replaceAll('-', '/')));
-    expect(date(text.slice(0, 19))).toBe(date(text.slice(0, 19).replaceAll('-', '/')));
-    expect(date(text.slice(0, 10))).toBe(date(text.slice(0, 10).replaceAll('-', '/')));
-    expect(daysAt(time.getTime())).toBe(date(text));
-  });
-  fc.assert(property, { numRuns: 500 });
 });

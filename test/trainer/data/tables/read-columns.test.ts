@@ -2,9 +2,7 @@ import { parquetMetadata } from 'hyparquet';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import { expect, test } from 'vitest';
 import { onProgress } from '../../../../src/support/progress.ts';
-import { openRecordsAt } from '../../../../trainer/data/records/open-records.ts';
-import { POINT } from '../../../../trainer/data/tables/cells.ts';
-import { type Column, MAX_DISTINCT } from '../../../../trainer/data/tables/column.ts';
+import { MAX_DISTINCT } from '../../../../trainer/data/tables/column.ts';
 import { openFile } from '../../../../trainer/data/tables/open-rows.ts';
 import { readColumns } from '../../../../trainer/data/tables/read-columns.ts';
 import { memoryDisk } from '../../../support/memory-disk.ts';
@@ -22,26 +20,16 @@ const columnData = [
 ] as const;
 const parquet = new Uint8Array(parquetWriteBuffer({ columnData: [...columnData], rowGroupSize: 3000, pageSize: 4000 }));
 
-function contentOf(column: Column) {
-  const numberIn = column.numbers(column.format ?? POINT);
-  const texts = column.texts.map(({ text, cells, place }) => [text, cells, place].join());
-  return { format: column.format, texts, numbers: valuesOf(numberIn), hashes: valuesOf(column.hashes(false)) };
-}
-
-test('typed Parquet values give the same columns as their texts', async () => {
-  const disk = memoryDisk({ 't.parquet': parquet });
-  const table = await openFile(disk, '/data/t.parquet');
-  const records = await openRecordsAt(disk, '/data/t.parquet');
-  const textOf = (value: unknown) => (value instanceof Date ? value.toISOString() : String(value ?? ''));
-  const typed = await readColumns('t', table);
-  const written = await readColumns('t', {
-    ...table,
-    read: (take) => records.read(table.names, (values, place) => take(values.map(textOf), place)),
-  });
-  expect(typed.columns.map(({ format }) => format?.kind ?? 'text').join()).toBe(
-    'number,number,number,text,text,date,text',
+test('typed Parquet values are read as a CSV file would have them', async () => {
+  const table = await openFile(memoryDisk({ 't.parquet': parquet }), '/data/t.parquet');
+  const { columns } = await readColumns('t', table);
+  expect(columns.map(({ format }) => format?.kind ?? 'text').join()).toBe('number,number,number,text,text,date,text');
+  const row = 3001;
+  expect(columns.map((column) => column.cellAt(row))).toEqual(
+    columnData
+      .map(({ data }) => data[row])
+      .map((value) => (value instanceof Date ? value.toISOString() : String(value).trim())),
   );
-  expect(JSON.stringify(typed.columns.map(contentOf))).toBe(JSON.stringify(written.columns.map(contentOf)));
 });
 
 test('a column that fills up sees only the rows of the others up to its own', async () => {
@@ -60,6 +48,16 @@ test('rows keep their lines after empty lines and line breaks in cells', async (
   const { columns, rows } = await readColumns('t', await openFile(memoryDisk({ 't.csv': text }), '/data/t.csv'));
   const lines = [2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 14, 15, 16, 17, 18];
   expect(Array.from(rows, (row) => columns[0]!.placeOf(row))).toEqual(lines.map((line) => `line ${line}`));
+});
+
+test('a quoted cell may span the chunks in which a file is read', async () => {
+  const cell = 'a\r\n"b",'.repeat(2 ** 17);
+  const quoted = `3,"${cell.replaceAll('"', '""')}"\r\n`;
+  const text = `a,b\r\n${'1,"x"\r\n'.repeat(50_000)}${quoted}4,y\r\n`;
+  const table = await openFile(memoryDisk({ 't.csv': text }), '/data/t.csv');
+  const rows: string[] = [];
+  await table.read((cells, place) => rows.push(`${place}: ${cells.join('|')}`) > 0);
+  expect(rows.slice(50_000)).toEqual([`line 50002: 3|${cell}`, `line ${50_003 + 2 ** 17}: 4|y`]);
 });
 
 test.each([

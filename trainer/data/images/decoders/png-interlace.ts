@@ -1,5 +1,3 @@
-import { unfiltered } from './png-filters.ts';
-
 /** The first column and row of each pass of Adam7, and its distance between columns and between rows. */
 const PASSES = [
   [0, 0, 8, 8],
@@ -15,7 +13,13 @@ const PASSES = [
  * Turns the passes of an interlaced image with fewer than eight bits per pixel, which `fast-png` misreads, into plain
  * rows without filters. Throws an `Error` if they are damaged.
  */
-export function deinterlaced(passes: Uint8Array, width: number, height: number, depth: number): Uint8Array {
+export function deinterlaced(
+  passes: Uint8Array,
+  width: number,
+  height: number,
+  depth: number,
+  unfiltered: (filtered: Uint8Array, line: number, rows: number) => ArrayLike<number>,
+): Uint8Array {
   const lineOf = (pixels: number) => Math.ceil((pixels * depth) / 8);
   const shiftOf = (pixel: number) => 8 - depth - ((pixel * depth) % 8);
   const stride = 1 + lineOf(width);
@@ -26,8 +30,8 @@ export function deinterlaced(passes: Uint8Array, width: number, height: number, 
     if (columns <= 0 || rows <= 0) continue;
     const line = lineOf(columns);
     const end = start + rows * (1 + line);
-    const pass = end <= passes.length ? unfiltered(passes.subarray(start, end), rows, line, 1) : null;
-    if (pass === null) throw new Error('is damaged or truncated');
+    if (end > passes.length) throw new Error('is damaged or truncated');
+    const pass = unfiltered(passes.subarray(start, end), line, rows);
     start = end;
     for (let row = 0; row < rows; row++) {
       for (let column = 0, x = left; column < columns; column++, x += across) {
