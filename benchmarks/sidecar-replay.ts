@@ -4,11 +4,11 @@ import { sidecarConfigOf } from '../loop/sidecar/sidecar-config.ts';
 import { AccumulatorHost } from '../peer/accumulator/accumulator-host.ts';
 import { RegionWriter } from '../peer/accumulator/region.ts';
 import type { ArrivedFrame } from '../peer/accumulator/update-frames.ts';
-import type { Collected } from '../peer/sync/collect-entries.ts';
-import { CHUNK_VALUES, createChunk, LoopWeights } from '../peer/sync/loop-weights.ts';
+import type { EntrySums } from '../peer/accumulator/update-queue.ts';
+import type { Collected } from '../peer/accumulator/vectors/collect-entries.ts';
+import { CHUNK_VALUES, createChunk, ReplicaWeights } from '../peer/accumulator/vectors/replica-weights.ts';
+import { UpdateEncoder } from '../peer/accumulator/vectors/update-encoder.ts';
 import { LearningRule } from '../peer/sync/rule/learning-rule.ts';
-import { UpdateEncoder } from '../peer/sync/update-encoder.ts';
-import type { EntrySums } from '../peer/sync/update-queue.ts';
 import { MAX_BATCH_BYTES } from '../protocols/updates/constants.ts';
 import { allocateFloats, inlinePool } from '../src/kernels/job-pool.ts';
 import { partitionRange } from '../src/sum/delta.ts';
@@ -30,7 +30,7 @@ const run = <T>(task: SlicedTask<T>) => runInSlices(task, () => undefined);
 export class ReplayedSidecar {
   readonly host: AccumulatorHost;
   readonly #encoder: UpdateEncoder;
-  readonly #weights: LoopWeights;
+  readonly #weights: ReplicaWeights;
   readonly #rule: LearningRule;
   readonly #size: number;
   readonly #updates: number;
@@ -66,7 +66,11 @@ export class ReplayedSidecar {
     const writer = new RegionWriter(createSpool());
     for (let at = 0; at < layout.size; at += CHUNK_VALUES) writer.append(asBytes(createChunk()));
     const initial = writer.finish();
-    this.#weights = new LoopWeights({ accumulator: this.host.accumulator, pool, start: () => initial }, layout, null);
+    this.#weights = new ReplicaWeights(
+      { accumulator: this.host.accumulator, pool, start: () => initial },
+      layout,
+      null,
+    );
     this.#rule = new LearningRule(layout, this.#weights);
     this.host.addListener({
       gridsIn: (range) => this.#rule.gridsIn(range),

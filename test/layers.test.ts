@@ -179,6 +179,18 @@ describe('layers', () => {
     expect([...reached].filter((name) => /^@tensorflow|(^|\/)trainer\//.test(name))).toEqual([]);
   });
 
+  test('let only peer/accumulator/vectors touch the residual, the values of the sum and the handed-out weights', () => {
+    const accesses = [
+      /\.(residual|handedOut)\b/,
+      /\b(residual|handedOut)\b[^;(){}]*\}(: (Accumulator|VectorViews)| = \S*(accumulator|vectors))/,
+      /\baccumulator: \{/,
+      /\bsum\.(values|snapshot)\b|\} = \S*\.sum;|\baccumulator\.state\(/,
+    ];
+    const users = sources.filter(({ code }) => /accumulator|VectorViews|ReplicaWeights/i.test(code));
+    const touching = users.filter(({ code }) => accesses.some((access) => access.test(code)));
+    expect(new Set(touching.map(({ path }) => dirname(path)))).toEqual(new Set(['peer/accumulator/vectors']));
+  });
+
   test('let only the strategy registry import a baseline', () => {
     const importers = sources.filter(
       ({ path, imports }) =>

@@ -60,7 +60,7 @@ export async function runPeer(definition: SwarmDefinition, options: RunPeerOptio
     { config: swarm.config, shard, identity, join, emit: onEvent, signal },
   );
   const report = await peer.run();
-  return { report, tensors: tensorsOf(learner.host.accumulator.sum.values, swarm.config) };
+  return { report, tensors: tensorsOf(learner.host.accumulator.copySum().values, swarm.config) };
 }
 
 function checkOptions({ shard = 0, key }: RunPeerOptions, peers: number): void {

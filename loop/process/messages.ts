@@ -1,9 +1,9 @@
 import * as z from 'zod';
+import type { Collected } from '../../peer/accumulator/vectors/collect-entries.ts';
+import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { Deal } from '../../peer/data/lanes.ts';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
 import type { DataShare } from '../../peer/membership/shard-coverage.ts';
-import type { Collected } from '../../peer/sync/collect-entries.ts';
-import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import { MAX_SCORE_NAME_LENGTH, MAX_SCORES } from '../../protocols/evaluation/messages.ts';
 import { MAX_DATA_SETS } from '../../protocols/status/data-ledger.ts';

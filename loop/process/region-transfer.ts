@@ -1,6 +1,11 @@
 import { regionOf } from '../../peer/accumulator/region.ts';
-import { type Collected, entryCountOf } from '../../peer/sync/collect-entries.ts';
-import { CHUNK_ENTRIES, CHUNK_VALUES, entriesIn, requireFiniteWeights } from '../../peer/sync/loop-weights.ts';
+import { type Collected, entryCountOf } from '../../peer/accumulator/vectors/collect-entries.ts';
+import {
+  CHUNK_ENTRIES,
+  CHUNK_VALUES,
+  entriesIn,
+  requireFiniteWeights,
+} from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { asBytes } from '../../src/support/bytes.ts';
 import type { CreateSpool, Spool } from '../../src/support/spool.ts';
@@ -65,7 +70,7 @@ export class RegionTransfer {
 
   #fill(into: Float32Array, region: Exclude<RequestOf<'download'>['region'], 'weights'>, offset: number): void {
     const { weights, probe, variates, tensors, evaluation } = this.#sidecar;
-    if (region === 'current') into.set(weights.handedOut(offset, into.length));
+    if (region === 'current') weights.readHandedOut(into, offset);
     else if (region === 'probe') into.set(weights.startPlus(probe!.change, offset, into.length));
     else if (region === 'shared') into.set(weights.final(offset, into.length));
     else if (region === 'variates') into.set(variates!.correction.subarray(offset, offset + into.length));

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
+import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { normalizedScaleOf, sgdScaleOf } from '../../peer/sync/learning-rate-scale.ts';
-import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/sync/loop-weights.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { describeFailure } from '../../src/support/errors.ts';

@@ -1,4 +1,4 @@
-import { type Collected, entryCountOf } from '../../peer/sync/collect-entries.ts';
+import { type Collected, entryCountOf } from '../../peer/accumulator/vectors/collect-entries.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { sliceOf } from '../../src/kernels/workspace.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
@@ -27,7 +27,7 @@ export class Stages {
     const { sync, weights } = this.#sidecar;
     const file = this.#files[stage]!.weights!;
     const values = file.load(sliceOf(file.words, 0, count));
-    const halves = request.halves.length > 0 && new HalfRuns(weights.pool, this.#files[stage]!.halves!, request.halves);
+    const halves = request.halves.length > 0 && new HalfRuns(weights, this.#files[stage]!.halves!, request.halves);
     if (halves) await sync.run(halves.widen(values));
     const changed = new Map(
       rows.map(([tensor, text]) => [tensor, new Int32Array(new Uint8Array(Buffer.from(text, 'base64')).buffer)]),
@@ -36,7 +36,7 @@ export class Stages {
     const isDiscarded = await sync.commit(request);
     await sync.run(sync.download({ values, isCorrection: true }, offset));
     file.store(values);
-    if (halves) await sync.run(halves.narrow(weights.handedOut(offset, count)));
+    if (halves) await sync.run(halves.narrow(offset));
     // A stage has room for the largest partition so far.
     releasePages(file.words.subarray(count));
     return isDiscarded;

@@ -1,15 +1,15 @@
 import type { AccumulatorClient } from '../../peer/accumulator/accumulator-client.ts';
 import { AccumulatorHost } from '../../peer/accumulator/accumulator-host.ts';
+import { ReplicaWeights } from '../../peer/accumulator/vectors/replica-weights.ts';
+import { UpdateEncoder } from '../../peer/accumulator/vectors/update-encoder.ts';
 import { Engine, type EngineComponents, type EngineInit } from '../../peer/engine/engine.ts';
 import type { OwnLoopRun } from '../../peer/events/events.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import type { Streaming } from '../../peer/planner/time-to-result.ts';
 import { ClosingPasses } from '../../peer/sync/closing/closing-passes.ts';
 import type { Flusher } from '../../peer/sync/flusher.ts';
-import { LoopWeights } from '../../peer/sync/loop-weights.ts';
 import { PartitionSync } from '../../peer/sync/partition-sync.ts';
 import { streamPlanningOf } from '../../peer/sync/stream-settings.ts';
-import { UpdateEncoder } from '../../peer/sync/update-encoder.ts';
 import type { ControlVariates } from '../../peer/sync/variates/control-variates.ts';
 import type { Criterion } from '../../protocols/evaluation/messages.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
@@ -93,7 +93,7 @@ export interface SidecarParts {
   readonly engine: Engine;
   readonly host: AccumulatorHost;
   readonly tensors: SharedTensors;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly sync: LoopSync;
   readonly loaded: LoadedWeights;
   readonly status: LoopStatusBoard;
@@ -197,7 +197,7 @@ export function createSidecarParts(
   const { node, rounds } = engine;
   engine.planner.streamCosts.charged = components.chargedCosts ?? null;
   engine.planner.streamCosts.threads = pool.threads;
-  const weights = new LoopWeights(
+  const weights = new ReplicaWeights(
     { accumulator, pool, start: () => tensors.regions.start! },
     model.trainable,
     init.compression,

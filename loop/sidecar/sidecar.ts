@@ -1,10 +1,10 @@
+import type { ReplicaWeights } from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { DataAccount } from '../../peer/data/data-account.ts';
 import type { Engine } from '../../peer/engine/engine.ts';
 import { progressIntervalMs, progressOf } from '../../peer/engine/metrics.ts';
 import type { SwarmNode } from '../../peer/engine/swarm-node.ts';
 import { type DataShare, shareAmongPresent } from '../../peer/membership/shard-coverage.ts';
 import type { ExchangeEstimate } from '../../peer/planner/estimate.ts';
-import type { LoopWeights } from '../../peer/sync/loop-weights.ts';
 import type { ControlVariates } from '../../peer/sync/variates/control-variates.ts';
 import type { Scores } from '../../protocols/evaluation/messages.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
@@ -51,7 +51,7 @@ export interface Activity {
  */
 export class Sidecar {
   readonly tensors: SharedTensors;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly sync: LoopSync;
   readonly loaded: LoadedWeights;
   readonly status: LoopStatusBoard;

@@ -1,5 +1,5 @@
 import type { Checkpoint } from '../checkpoint/checkpoint.ts';
-import type { ClientState } from './accumulator-snapshots.ts';
+import type { ClientState } from './vectors/accumulator-snapshots.ts';
 
 /** Describes a learner's compute backend and data. */
 export interface LearnerInfo {

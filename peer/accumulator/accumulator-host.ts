@@ -13,15 +13,12 @@ import type { Clock } from '../../src/system/clock.ts';
 import { type CheckpointHead, NO_PROGRESS } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import type { EncodedCheckpoint } from '../checkpoint/checkpoint-store.ts';
-import { Accumulator, type AccumulatorInit } from './accumulator.ts';
 import type { AccumulatorClient, LearnerInfo } from './accumulator-client.ts';
-import { AccumulatorSnapshots, type ClientState, type SumCheck } from './accumulator-snapshots.ts';
 import { DecodedUpdates, type LeasedUpdate } from './decoded-updates.ts';
 import { DeltaMemory } from './delta-memory.ts';
 import type { PoisoningDetector } from './guards/poisoning-detector.ts';
 import { RegionWriter } from './region.ts';
 import type { RowGrid } from './row-magnitudes.ts';
-import { UpdateAdder } from './update-adder.ts';
 import {
   type ArrivedFrame,
   applyFrame,
@@ -30,6 +27,9 @@ import {
   frameOf,
   type PublishedFrame,
 } from './update-frames.ts';
+import { Accumulator, type AccumulatorInit } from './vectors/accumulator.ts';
+import { AccumulatorSnapshots, type ClientState, type SumCheck } from './vectors/accumulator-snapshots.ts';
+import { UpdateAdder } from './vectors/update-adder.ts';
 
 /** An update covers at most this many parameters, so that none takes long to encode. */
 export const PARTITION_PARAMETERS = 2 ** 20;
@@ -238,8 +238,10 @@ export class AccumulatorHost implements UpdateReader {
 
   /** Like `check`, without pauses and with a copy of the shared sum. */
   sumState(): Promise<SumCheck & { readonly values: Int32Array }> {
-    const { sum } = this.accumulator;
-    return this.mutex(() => ({ ...runAtOnce(this.#snapshots.check(inlinePool)), values: sum.values.slice() }));
+    return this.mutex(() => ({
+      ...runAtOnce(this.#snapshots.check(inlinePool)),
+      values: this.accumulator.copySum().values,
+    }));
   }
 
   *#absorb(arrived: readonly ArrivedFrame[]): SlicedTask<readonly Drift[]> {

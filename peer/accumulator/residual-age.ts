@@ -1,7 +1,7 @@
-import { l1Distance, l1Norm } from '../../src/kernels/elementwise.ts';
 import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import { requireFinite } from '../../src/sum/fixed-point.ts';
-import type { Accumulator } from './accumulator.ts';
+import type { Accumulator } from './vectors/accumulator.ts';
+import { massAround } from './vectors/residual-survey.ts';
 
 export interface RoundTimes {
   readonly beganMs: number;
@@ -33,7 +33,7 @@ export class ResidualAge {
    * @param mask Contains 0 for each pruned entry.
    */
   measure(
-    { residual, unit }: Accumulator,
+    accumulator: Accumulator,
     {
       partition,
       partitions,
@@ -42,14 +42,13 @@ export class ResidualAge {
     times: RoundTimes,
     mask: Uint8Array | null = null,
   ): ResidualMeasures {
-    const { low, high } = partitionRange(partition, partitions, residual.length);
-    const before = mass(residual, low, high, mask);
+    const { before, after } = massAround(
+      accumulator,
+      partitionRange(partition, partitions, accumulator.size),
+      delta,
+      mask,
+    );
     requireFinite(before);
-    // A sparse update uses one magnitude per tensor, so subtracting its L1 norm only approximates what remains.
-    const after =
-      delta.positions === null
-        ? l1Distance(residual.subarray(delta.offset), delta.values, unit)
-        : Math.max(0, before - unit * delta.values.reduce((sum, value) => sum + Math.abs(value), 0));
     this.repartition(partitions);
     return {
       residualMs: this.publish(partition, before, after, times),
@@ -95,14 +94,6 @@ export class ResidualAge {
     this.#publishedMs[partition] = nowMs;
     return Math.max(0, nowMs - meanMs);
   }
-}
-
-/** Returns the L1 norm of `values` from `low` up to `high`. Skips pruned entries, because they are never published. */
-export function mass(values: Float32Array, low: number, high: number, mask: Uint8Array | null = null): number {
-  if (mask === null) return l1Norm(values.subarray(low, high));
-  let total = 0;
-  for (let i = low; i < high; i++) if (mask[i] !== 0) total += Math.abs(values[i]!);
-  return total;
 }
 
 /**

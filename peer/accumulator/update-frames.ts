@@ -9,9 +9,9 @@ import { sameFingerprint } from '../../src/sum/fingerprint.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { MurmurError } from '../../src/support/errors.ts';
-import type { Accumulator } from './accumulator.ts';
 import type { LeasedDelta } from './delta-memory.ts';
 import type { ResidualMeasures } from './residual-age.ts';
+import type { Accumulator } from './vectors/accumulator.ts';
 
 /** Every 16th frame carries a fingerprint of all updates from its origin, so that receivers can verify their sums. */
 const FINGERPRINT_EVERY = 16;

@@ -1,7 +1,7 @@
 import { isGossip } from '../../src/config/swarm-config.ts';
 import { peerOf } from '../../src/sum/origin.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
-import type { SumCheck } from '../accumulator/accumulator-snapshots.ts';
+import type { SumCheck } from '../accumulator/vectors/accumulator-snapshots.ts';
 import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
 import { DataAccount } from '../data/data-account.ts';
 import type { OwnLoopRun } from '../events/events.ts';

@@ -7,7 +7,7 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { UpdateLog } from '../../src/sum/update-log.ts';
 import { sequencesByPeer } from '../../src/sum/version-vector.ts';
 import type { MemoryUse } from '../../src/system/process-memory.ts';
-import type { SumCheck } from '../accumulator/accumulator-snapshots.ts';
+import type { SumCheck } from '../accumulator/vectors/accumulator-snapshots.ts';
 import type { Footprint, PeerReport, Progress, ReportedScores } from '../events/events.ts';
 import type { Feeds } from '../feeds/feeds.ts';
 import type { Inbox } from '../feeds/inbox.ts';

@@ -1,16 +1,17 @@
-import { isWithin, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
-import type { ReplicatedSum, SumSnapshot } from '../../src/sum/replicated-sum.ts';
+import { MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
+import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';
+import type { Accumulator } from '../accumulator/vectors/accumulator.ts';
 
 /** Keeps the shared sum that had the lowest reference loss. A failed run saves it if the latest weights are worse. */
 export class BestWeights {
-  readonly #sum: ReplicatedSum;
+  readonly #accumulator: Accumulator;
   /** The swarm's sample count at the latest evaluation. */
   swarmSamples = 0;
   #best: SumSnapshot | null = null;
   #loss = Number.POSITIVE_INFINITY;
 
-  constructor(sum: ReplicatedSum) {
-    this.#sum = sum;
+  constructor(accumulator: Accumulator) {
+    this.#accumulator = accumulator;
   }
 
   /** Keeps a copy of the evaluated shared sum if its reference loss is the lowest so far. */
@@ -25,7 +26,7 @@ export class BestWeights {
 
   /** Restores the best shared sum if its reference loss is lower than `loss`, or if the current sum has overflowed. */
   restoreIfBetterThan(loss: number): void {
-    const isCurrentGood = loss <= this.#loss && isWithin(this.#sum.values, MAX_FIXED_POINT_VALUE);
-    if (this.#best !== null && !isCurrentGood) this.#sum.adopt(this.#best);
+    const isCurrentGood = loss <= this.#loss && this.#accumulator.isSumWithin(MAX_FIXED_POINT_VALUE);
+    if (this.#best !== null && !isCurrentGood) this.#accumulator.sum.adopt(this.#best);
   }
 }

@@ -3,17 +3,17 @@ import { peerRandom, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { inlinePool } from '../../src/kernels/job-pool.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { ResidualAge } from '../accumulator/residual-age.ts';
+import { ReplicaWeights } from '../accumulator/vectors/replica-weights.ts';
+import { UpdateEncoder } from '../accumulator/vectors/update-encoder.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';
 import { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
 import type { StartupHooks } from '../engine/startup.ts';
 import type { Completeness } from '../membership/split-watch.ts';
 import { ClosingPasses } from '../sync/closing/closing-passes.ts';
-import { LoopWeights } from '../sync/loop-weights.ts';
 import { PartitionSync } from '../sync/partition-sync.ts';
 import { hasOtherReplicas, type ReplicaProgress } from '../sync/replica-schedule.ts';
 import { streamingOf, streamPlanningOf, updatesPerPass } from '../sync/stream-settings.ts';
-import { UpdateEncoder } from '../sync/update-encoder.ts';
 import type { HostedLearner } from './hosted-learner.ts';
 import { LearnerSync } from './learner-sync.ts';
 import { matrixLayoutOf } from './matrix-layout.ts';
@@ -60,7 +60,7 @@ export class DefaultRounds implements Rounds {
       { ...components, accumulator: host, reader: host, yieldThread: pause },
       { ...init, config, planning, status },
     );
-    const weights = new LoopWeights({ accumulator, pool: inlinePool, start: null }, layout, null);
+    const weights = new ReplicaWeights({ accumulator, pool: inlinePool, start: null }, layout, null);
     const supervise = (task: Promise<void>) => this.#supervise(task);
     const { compression } = init;
     const progress = () => {

@@ -9,10 +9,10 @@ import { MemorySpool } from '../../src/support/memory-spool.ts';
 import { copyOfBytes } from '../../src/support/spool.ts';
 import type { AccumulatorClient, LearnerInfo } from '../accumulator/accumulator-client.ts';
 import { AccumulatorHost, type AccumulatorHostComponents } from '../accumulator/accumulator-host.ts';
-import type { ClientState } from '../accumulator/accumulator-snapshots.ts';
 import type { BatchLosses, LossProbe } from '../accumulator/guards/loss-probe.ts';
 import { createPoisoningDetector } from '../accumulator/guards/poisoning-detector.ts';
 import { UpdateGuard } from '../accumulator/guards/update-guard.ts';
+import type { ClientState } from '../accumulator/vectors/accumulator-snapshots.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint.ts';
 import type { RoundConditions } from '../engine/round-driver.ts';
 import { BestWeights } from './best-weights.ts';
@@ -73,7 +73,7 @@ export class HostedLearner {
     this.pause = components.pause;
     this.#components = components;
     this.#config = init.config;
-    this.#best = new BestWeights(this.host.accumulator.sum);
+    this.#best = new BestWeights(this.host.accumulator);
   }
 
   /** Available once the accumulator has started. */
@@ -132,11 +132,10 @@ export class HostedLearner {
 
   /** Scores a copy of the shared sum, so that the exchange goes on meanwhile. */
   async evaluate(scope: EvaluationScope, swarmSamples: number): Promise<ReplicaScores> {
-    const { sum } = this.host.accumulator;
+    const { accumulator } = this.host;
     const { fingerprintHolds, ...scored } = await this.host.mutex(() => ({
-      ...sum.snapshot(),
-      values: sum.values.slice(),
-      fingerprintHolds: sum.isConsistent(),
+      ...accumulator.copySum(),
+      fingerprintHolds: accumulator.sum.isConsistent(),
     }));
     requireRange(scored.values);
     const shared = { sum: scored.values, offset: this.#copyOffset() };
@@ -158,11 +157,11 @@ export class HostedLearner {
   }
 
   #readShared(): Promise<SharedCopy> {
-    return this.host.mutex(() => ({ sum: this.host.accumulator.sum.values.slice(), offset: this.#copyOffset() }));
+    return this.host.mutex(() => ({ sum: this.host.accumulator.copySum().values, offset: this.#copyOffset() }));
   }
 
   #copyOffset(): Float32Array | null {
-    return this.phase.isPrivate ? this.host.accumulator.residual.slice() : null;
+    return this.phase.isPrivate ? this.host.accumulator.copyResidual() : null;
   }
 
   async #start(checkpoint: Checkpoint | null): Promise<LearnerInfo> {
@@ -183,7 +182,7 @@ export class HostedLearner {
 
   async #state(): Promise<ClientState> {
     // An unreadable checkpoint must never replace a good one.
-    requireRange(this.host.accumulator.sum.values);
+    this.host.accumulator.requireRange();
     const { optimizer, drawn, methods: learner } = await this.call('state');
     const methods = { learner, strategy: this.strategyStates.save() };
     return { optimizer, methods, progress: { round: 0, drawn, atMs: this.#components.clock.nowMs() } };

@@ -1,6 +1,6 @@
 import type { Role } from '../../src/config/variable-layout.ts';
 import { concatenate, type TensorLayout, type TensorSpec } from '../../src/sum/tensor-layout.ts';
-import type { SyncedTensor } from '../sync/synced-tensor.ts';
+import type { SyncedTensor } from '../accumulator/synced-tensor.ts';
 
 /** Describes a learner's tensors to the sync. Layers have their outputs last, so a convolution becomes one matrix. */
 export function matrixLayoutOf({

@@ -4,8 +4,8 @@ import type { Delta } from '../../src/sum/delta.ts';
 import { partitionRange } from '../../src/sum/delta.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { ResidualAge } from '../accumulator/residual-age.ts';
-import { ResidualSelector } from '../accumulator/residual-selector.ts';
 import { clipUpdate, type EncodedUpdate, type UpdatePart } from '../accumulator/update-frames.ts';
+import { ResidualSelector } from '../accumulator/vectors/residual-selector.ts';
 import type { FinishOptions, FinishReason } from '../engine/completion.ts';
 import { Engine } from '../engine/engine.ts';
 import type { WaitOptions } from '../engine/round-driver.ts';
@@ -296,7 +296,7 @@ export class PinnedRounds implements Rounds {
     await this.#send(update, members);
     this.#rule.published(delta);
     if (errorFeedback < 1)
-      this.#rule.decay(partitionRange(partition, partitions, host.accumulator.size), errorFeedback);
+      host.accumulator.scaleResidual(errorFeedback, partitionRange(partition, partitions, host.accumulator.size));
     const isSparse = delta.positions !== null && rounds.plan.density <= SPARSE_DENSITY;
     if (isSparse && this.#rule.masksMomentum) this.#masked = delta;
     if (traits.hasOnPublished) await this.#learner.call('published', { delta, isSparse });

@@ -1,5 +1,5 @@
 import type { Range } from '../../src/sum/delta.ts';
-import type { EntrySums } from '../sync/update-queue.ts';
+import type { EntrySums } from '../accumulator/update-queue.ts';
 
 /** Changes to a learner's weights. The entries ascend, and are added after the range has been replaced. */
 export interface WeightChanges {

@@ -1,9 +1,9 @@
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
-import type { Collected } from '../sync/collect-entries.ts';
-import { createChunk, entriesIn, type LoopWeights } from '../sync/loop-weights.ts';
+import type { EntrySums } from '../accumulator/update-queue.ts';
+import type { Collected } from '../accumulator/vectors/collect-entries.ts';
+import { createChunk, entriesIn, type ReplicaWeights } from '../accumulator/vectors/replica-weights.ts';
 import type { PartitionSync } from '../sync/partition-sync.ts';
-import type { EntrySums } from '../sync/update-queue.ts';
 import type { Upload } from './learner-runner.ts';
 import type { WeightChanges } from './weight-store.ts';
 
@@ -12,13 +12,13 @@ let chunk: Float32Array | undefined;
 
 /** Moves weights between a sync and the messages to and from a learner. */
 export class WeightTransfer {
-  readonly #weights: LoopWeights;
+  readonly #weights: ReplicaWeights;
   readonly #sync: PartitionSync;
   readonly #layout: TensorLayout;
   /** Whether the learner has yet to get the next weights of the last sync's range. */
   #isDownloadDue = true;
 
-  constructor(sync: PartitionSync, weights: LoopWeights, layout: TensorLayout) {
+  constructor(sync: PartitionSync, weights: ReplicaWeights, layout: TensorLayout) {
     this.#sync = sync;
     this.#weights = weights;
     this.#layout = layout;
@@ -30,19 +30,15 @@ export class WeightTransfer {
     this.#isDownloadDue = true;
     for (const [tensor, rows] of momentum) sync.rule.setGradient(tensor, rows);
     runAtOnce(sync.upload(values, sync.next.partition?.low ?? 0, { steps, scaling }));
-    if (mask === null) return;
     // Earlier steps of the pruned entries are no longer worth their bits.
-    const residual = this.#weights.residual(sync.range);
-    for (let i = 0; i < mask.length; i++) residual[i]! *= mask[i]!;
+    if (mask !== null) this.#weights.accumulator.maskResidual(mask, sync.range.low);
   }
 
   /** Makes the next download replace all of the learner's weights, and so drop its steps. */
   revert(): void {
     this.#sync.planWholeModel();
-    this.upload(
-      { values: this.#weights.handedOut(0, this.#layout.size), scaling: 'linear', mask: null, momentum: new Map() },
-      0,
-    );
+    const values = this.#weights.readHandedOut(new Float32Array(this.#layout.size), 0);
+    this.upload({ values, scaling: 'linear', mask: null, momentum: new Map() }, 0);
   }
 
   /** Returns the next weights of the last sync's range, unless the learner has them. */

@@ -14,7 +14,7 @@ const MIN_ABSENT_SHARE = 1 / 4;
 
 /** What a checkpoint keeps of `SiteAbsences`. */
 export interface SavedAbsences {
-  /** The highest `LoopFairness.skew` so far. Null until it has been measured. */
+  /** The highest `Fairness.skew` so far. Null until it has been measured. */
   readonly skew: number | null;
   /** Pairs of a shard and the steps that it has yet to make up. */
   readonly missedSteps: readonly (readonly [number, number])[];

@@ -8,8 +8,5 @@ export function allEntries(
   { config, accumulator, range }: PlannedPart,
   codec: UpdateCodec = denseFp32Codec,
 ): CodedDelta {
-  return {
-    code: codec.id,
-    ...codec.encode(accumulator.residual, null, { layout: config.layout, range, unit: accumulator.unit }),
-  };
+  return accumulator.encode(codec, null, { layout: config.layout, range });
 }

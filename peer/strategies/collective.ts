@@ -8,7 +8,7 @@ import { FrameReader } from '../../protocols/updates/update-reader.ts';
 import { isGossip, MAX_PEERS, type SwarmConfig } from '../../src/config/swarm-config.ts';
 import { subtractFrom } from '../../src/kernels/elementwise.ts';
 import type { MethodStates } from '../../src/methods/method-states.ts';
-import { addInUnits, partitionRange, type Range } from '../../src/sum/delta.ts';
+import { partitionRange, type Range } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
@@ -126,16 +126,15 @@ class Collective implements Coordinator {
 
   stage(update: EncodedUpdate, members: number): EncodedUpdate {
     const { clock, accumulator: host } = this.#components;
-    const { residual, unit } = host.accumulator;
     const isNew = update !== this.#offer?.update;
     if (isNew) this.#roundMs = clock.nowMs() - this.#began.atMs;
     this.#offer = this.#group && { update, turn: this.turn, adoptions: host.adoptions };
     if (this.#outer === null) return update;
-    if (isNew) addInUnits(residual, update.delta, -unit);
+    if (isNew) host.accumulator.accumulateUpdate(update.delta, -1);
     if (this.#group !== null) return { ...update, ...emptyUpdate(this.#rangeOf(update)) };
     const step = ownOuterStep(this.#outer, update.delta, this.#rangeOf(update), members);
     // Publishing takes it from there.
-    addInUnits(residual, step.delta, unit);
+    host.accumulator.accumulateUpdate(step.delta, 1);
     return { ...update, ...step };
   }
 

@@ -72,8 +72,9 @@ class Compressor {
     this.#definition = definition;
   }
 
-  encode({ config, accumulator: { residual, unit }, shard, range, mask, states }: PlannedPart): CodedDelta {
+  encode({ config, accumulator, shard, range, mask, states }: PlannedPart): CodedDelta {
     const { layout, seed } = config;
+    const { unit } = accumulator;
     this.#contexts ??= new SliceContexts(
       this.#definition,
       config,
@@ -86,7 +87,7 @@ class Compressor {
     let count = 0;
     for (const slice of tensorSlices(layout, range)) {
       const { low, high } = slice;
-      const entries = residual.slice(low, high);
+      const entries = accumulator.copyResidual(slice);
       if (mask !== null) for (let i = low; i < high; i++) entries[i - low]! *= mask[i]!;
       const result = this.#definition.compress!(entries, this.#contexts.next(slice));
       if (result === null) continue;

@@ -28,10 +28,9 @@ export function densityAt({ exchange, batchSize, peers }: SwarmConfig, swarmSamp
 
 /** Selects the top-k entries of a partition and encodes them as one sign per entry and one magnitude per tensor. */
 export function topKEntries({ config, accumulator, selector, range, density, mask }: PlannedPart): CodedDelta {
-  const { residual, unit } = accumulator;
   const positions = selector.topK(range, Math.max(1, Math.floor((range.high - range.low) * density)), mask);
   // Both codecs produce the same delta. The adaptive one is more compact but over ten times slower to decode, which
   // matters with hundreds of peers.
   const codec = isGossip(config) || positions.length > MAX_ADAPTIVE_ENTRIES ? signMagnitudeCodec : adaptiveSignsCodec;
-  return { code: codec.id, ...codec.encode(residual, positions, { layout: config.layout, range, unit }) };
+  return accumulator.encode(codec, positions, { layout: config.layout, range });
 }

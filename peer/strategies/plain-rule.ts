@@ -1,7 +1,7 @@
 import { addScaled, toCorrection } from '../../src/kernels/elementwise.ts';
-import { addInUnits, type Delta, type Range } from '../../src/sum/delta.ts';
+import { addInUnits, type Delta } from '../../src/sum/delta.ts';
 import { areFinite, diverged } from '../../src/sum/fixed-point.ts';
-import type { Accumulator } from '../accumulator/accumulator.ts';
+import type { Accumulator } from '../accumulator/vectors/accumulator.ts';
 import { type LookaheadConditions, type LookaheadForm, lookaheadOf } from './lookahead.ts';
 
 /**
@@ -18,7 +18,7 @@ export class PlainRule {
   readonly #form: LookaheadForm;
   readonly #accumulator: Accumulator;
   /** The weights that the round began with. */
-  readonly #handedOut: Float32Array;
+  readonly #began: Float32Array;
   /** Shared with the learner's thread, because allocating a copy for each call would take longer than a small model's step. */
   readonly #shared: Float32Array;
   /** A decaying sum of this peer's steps minus its updates. Null while the lookahead is a multiple of the residual. */
@@ -27,8 +27,8 @@ export class PlainRule {
   constructor(form: LookaheadForm, accumulator: Accumulator) {
     this.#form = form;
     this.#accumulator = accumulator;
-    this.#handedOut = new Float32Array(accumulator.size);
-    this.#shared = new Float32Array(new SharedArrayBuffer(this.#handedOut.byteLength));
+    this.#began = new Float32Array(accumulator.size);
+    this.#shared = new Float32Array(new SharedArrayBuffer(this.#began.byteLength));
   }
 
   /** The factor on the learning rate. With `c = 0` it is 1, and each step has to start from the handed-out weights. */
@@ -58,15 +58,15 @@ export class PlainRule {
 
   /** Returns the weights to train on. The learner may overwrite them with its result. */
   handOut(): Float32Array {
-    this.#accumulator.readShared(this.#handedOut);
-    if (this.factor !== 0) addScaled(this.#handedOut, this.#recent ?? this.#accumulator.residual, this.factor);
-    this.#shared.set(this.#handedOut);
+    this.#accumulator.readShared(this.#began, this.#recent === null ? this.factor : 0);
+    if (this.#recent !== null) addScaled(this.#began, this.#recent, this.factor);
+    this.#shared.set(this.#began);
     return this.#shared;
   }
 
   /** Adds the learner's change to the residual. Throws TRAINING_DIVERGED. */
   accumulate(weights: Float32Array): void {
-    const change = this.#handedOut;
+    const change = this.#began;
     toCorrection(change, weights);
     if (!areFinite(change)) throw diverged('the weights are no longer finite');
     this.#accumulator.accumulate(change, 1 / this.stepScale);
@@ -76,12 +76,6 @@ export class PlainRule {
   /** Call after `delta` has moved from the residual to the shared sum. */
   published(delta: Delta): void {
     if (this.#recent !== null) addInUnits(this.#recent, delta, -this.#accumulator.unit);
-  }
-
-  /** Keeps only a fraction of the residual in a range. */
-  decay({ low, high }: Range, kept: number): void {
-    const residual = this.#accumulator.residual.subarray(low, high);
-    addScaled(residual, residual, kept - 1);
   }
 
   /** Call after the residual has been discarded. */

@@ -2,9 +2,9 @@ import type { ExchangeConfig, SwarmConfig } from '../../src/config/swarm-config.
 import type { MethodStates } from '../../src/methods/method-states.ts';
 import type { DeclaredParameters } from '../../src/methods/parameters.ts';
 import type { Range } from '../../src/sum/delta.ts';
-import type { Accumulator } from '../accumulator/accumulator.ts';
-import type { ResidualSelector } from '../accumulator/residual-selector.ts';
 import type { CodedDelta } from '../accumulator/update-frames.ts';
+import type { Accumulator } from '../accumulator/vectors/accumulator.ts';
+import type { ResidualSelector } from '../accumulator/vectors/residual-selector.ts';
 import type { Members } from '../membership/members.ts';
 import type { PinnedPlan } from '../planner/round-planner.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';

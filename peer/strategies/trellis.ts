@@ -1,6 +1,7 @@
 import { MAX_PER_BIT } from '../../src/codecs/trellis.ts';
-import { TRELLIS_CODEC_ID, trellisCodec } from '../../src/codecs/trellis-codec.ts';
+import { trellisCodec } from '../../src/codecs/trellis-codec.ts';
 import { sparseSignBits } from '../../src/entropy-coding/entropy.ts';
+import { allEntries } from './all-entries.ts';
 import { partial, topKEntries } from './partial.ts';
 import type { PinnedStrategy } from './strategy.ts';
 
@@ -10,15 +11,11 @@ import type { PinnedStrategy } from './strategy.ts';
 export const trellis: PinnedStrategy = {
   ...partial,
   encode(part) {
-    const { config, accumulator, range, density, mask } = part;
+    const { density, mask } = part;
     const entriesPerBit = 1 / (density * sparseSignBits(density));
     // Fall back to top-k if a sketch would change pruned entries, if the budget exceeds one bit per entry (exact
     // values are then better), or if the budget is below the smallest possible sketch.
     if (mask !== null || entriesPerBit < 1 || entriesPerBit > MAX_PER_BIT) return topKEntries(part);
-    const context = { layout: config.layout, range, unit: accumulator.unit };
-    return {
-      code: TRELLIS_CODEC_ID,
-      ...trellisCodec(Math.round(entriesPerBit)).encode(accumulator.residual, null, context),
-    };
+    return allEntries(part, trellisCodec(Math.round(entriesPerBit)));
   },
 };

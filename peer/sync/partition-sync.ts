@@ -8,23 +8,23 @@ import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost, AccumulatorListener } from '../accumulator/accumulator-host.ts';
 import type { StepScaling } from '../accumulator/step-scaling.ts';
+import type { SyncedTensor } from '../accumulator/synced-tensor.ts';
 import type { UpdatePart } from '../accumulator/update-frames.ts';
+import type { Destination } from '../accumulator/vectors/hand-out.ts';
+import type { ReplicaWeights } from '../accumulator/vectors/replica-weights.ts';
+import type { Encoding, UpdateEncoder } from '../accumulator/vectors/update-encoder.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { RoundConditions } from '../engine/round-driver.ts';
 import type { TrainedRound } from '../progress/counters.ts';
 import { AmplificationLimit } from './amplification-limit.ts';
 import { type Piece, UploadPacer } from './closing/upload-pacer.ts';
 import { ConflictBoard } from './conflict-board.ts';
+import { type Ending, effectivePeers, Fairness, type FairnessInit } from './fairness.ts';
 import { Flusher } from './flusher.ts';
-import type { Destination } from './hand-out.ts';
-import { type Ending, effectivePeers, LoopFairness, type LoopFairnessInit } from './loop-fairness.ts';
-import type { LoopWeights } from './loop-weights.ts';
 import { type Partition, PartitionCursor } from './partition-cursor.ts';
 import { type ReplicaProgress, ReplicaSchedule } from './replica-schedule.ts';
 import { LearningRule } from './rule/learning-rule.ts';
 import { SyncQueue } from './sync-queue.ts';
-import type { SyncedTensor } from './synced-tensor.ts';
-import type { Encoding, UpdateEncoder } from './update-encoder.ts';
 import { ControlVariates } from './variates/control-variates.ts';
 
 /**
@@ -41,7 +41,7 @@ export interface PartitionSyncComponents {
   readonly engine: Engine;
   readonly host: AccumulatorHost;
   readonly encoder: UpdateEncoder;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   /** Returns the progress of the compression schedule. It is called only if this peer compresses its replica. */
   readonly progress: () => ReplicaProgress;
   /** Awaited between two updates, so that the network and the loop can run. */
@@ -50,7 +50,7 @@ export interface PartitionSyncComponents {
   readonly supervise: (task: Promise<void>) => void;
 }
 
-export interface PartitionSyncInit extends LoopFairnessInit {
+export interface PartitionSyncInit extends FairnessInit {
   readonly layout: TensorLayout<SyncedTensor>;
   /** The number of syncs that may be in flight. */
   readonly depth: number;
@@ -102,7 +102,7 @@ export interface CommittedSync extends RoundConditions {
 export class PartitionSync {
   readonly rule: LearningRule;
   readonly conflicts: ConflictBoard;
-  readonly fairness: LoopFairness;
+  readonly fairness: Fairness;
   readonly amplification = new AmplificationLimit();
   readonly schedule: ReplicaSchedule;
   readonly flusher: Flusher;
@@ -124,7 +124,7 @@ export class PartitionSync {
   #adoptions = 0;
   /** This peer's sample count, as sent with its last published round. */
   #publishedSamples = 0;
-  /** The result of `LoopFairness.weightOfOthers`. Null until the last sync is planned. */
+  /** The result of `Fairness.weightOfOthers`. Null until the last sync is planned. */
   #finalOthers: number | null = null;
   #isFirstPass = true;
   #uncorrectedSteps = 0;
@@ -144,7 +144,7 @@ export class PartitionSync {
     this.flusher = new Flusher({ engine, pacer: this.pacer, flush: (piece, rate) => this.#flush(piece, rate) }, config);
     this.variates =
       config.maxUpdateNorm === null ? new ControlVariates({ ...components, conflicts, isCommon }, layout) : null;
-    this.fairness = new LoopFairness({ node, conflicts, variates: this.variates }, init);
+    this.fairness = new Fairness({ node, conflicts, variates: this.variates }, init);
     this.cursor = new PartitionCursor(layout.size);
     this.#syncs = new SyncQueue(this.cursor);
     this.#recorder = {
@@ -417,7 +417,7 @@ export class PartitionSync {
     ceiling.density = schedule.trainedDensity(now);
     weights.phase = schedule;
     if (!wasPrivate || schedule.isPrivate) return;
-    weights.scaleResidual(schedule.fineTuningShare);
+    weights.accumulator.scaleResidual(schedule.fineTuningShare);
     // Publish the share as a weight edit. Otherwise it would decay, and the last sync would divide it among the peers again.
     if (schedule.fineTuningShare > 0) this.flusher.addJump({ low: 0, high: this.#init.layout.size });
   }

@@ -1,5 +1,5 @@
-import { Accumulator, type AccumulatorInit } from '../../peer/accumulator/accumulator.ts';
 import type { ArrivedFrame } from '../../peer/accumulator/update-frames.ts';
+import { Accumulator, type AccumulatorInit } from '../../peer/accumulator/vectors/accumulator.ts';
 import type { CheckpointStore } from '../../peer/checkpoint/checkpoint-store.ts';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
@@ -105,7 +105,7 @@ export class VirtualPeer {
 
   /** Returns a copy of the running process's shared sum. */
   values(): Int32Array {
-    return this.accumulator!.sum.values.slice();
+    return this.accumulator!.copySum().values;
   }
 
   start(): void {

@@ -1,4 +1,8 @@
-import { Accumulator, type AccumulatorInit, type AccumulatorState } from '../../peer/accumulator/accumulator.ts';
+import {
+  Accumulator,
+  type AccumulatorInit,
+  type AccumulatorState,
+} from '../../peer/accumulator/vectors/accumulator.ts';
 import type { Delta } from '../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../src/sum/origin.ts';
 import type { SumSnapshot, Update } from '../../src/sum/replicated-sum.ts';

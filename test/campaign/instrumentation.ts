@@ -1,4 +1,4 @@
-import type { Accumulator, AccumulatorInit } from '../../peer/accumulator/accumulator.ts';
+import type { Accumulator, AccumulatorInit } from '../../peer/accumulator/vectors/accumulator.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { PeerWatch, VirtualPeer } from '../../runner/simulator/virtual-peer.ts';
 import type { PeerName } from '../../src/sum/origin.ts';

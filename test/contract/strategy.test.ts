@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Accumulator } from '../../peer/accumulator/accumulator.ts';
-import { ResidualSelector } from '../../peer/accumulator/residual-selector.ts';
+import { Accumulator } from '../../peer/accumulator/vectors/accumulator.ts';
+import { ResidualSelector } from '../../peer/accumulator/vectors/residual-selector.ts';
 import { exchangeConfigOf, type GivenExchange } from '../../peer/strategies/exchange-settings.ts';
 import { strategies } from '../../peer/strategies/registry.ts';
 import { updateCodecById } from '../../src/codecs/update-codecs.ts';

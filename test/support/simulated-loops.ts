@@ -7,12 +7,12 @@ import { sidecarConfigOf, sidecarLimits } from '../../loop/sidecar/sidecar-confi
 import type { SyncPlan } from '../../loop/sidecar/syncing/loop-sync.ts';
 import { relativeStep, sampleIndex } from '../../peer/accumulator/guards/step-size.ts';
 import { RegionWriter } from '../../peer/accumulator/region.ts';
+import type { Collected, SparsePiece } from '../../peer/accumulator/vectors/collect-entries.ts';
+import { CHUNK_VALUES, entriesIn } from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import type { Streaming } from '../../peer/planner/time-to-result.ts';
-import type { Collected, SparsePiece } from '../../peer/sync/collect-entries.ts';
-import { CHUNK_VALUES, entriesIn } from '../../peer/sync/loop-weights.ts';
 import type { VariateOrders } from '../../peer/sync/variates/control-variates.ts';
 import type { Scores } from '../../protocols/evaluation/messages.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';

@@ -1,5 +1,5 @@
-import { ResidualSelector } from '../../peer/accumulator/residual-selector.ts';
 import type { ArrivedFrame } from '../../peer/accumulator/update-frames.ts';
+import { ResidualSelector } from '../../peer/accumulator/vectors/residual-selector.ts';
 import { HostedLearner } from '../../peer/learner/hosted-learner.ts';
 import type { LearnerSetup } from '../../peer/learner/learner.ts';
 import { answerCall, type SendCall } from '../../peer/learner/learner-calls.ts';

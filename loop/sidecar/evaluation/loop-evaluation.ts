@@ -1,7 +1,7 @@
 import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host.ts';
 import type { Region } from '../../../peer/accumulator/region.ts';
+import type { ReplicaWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import type { Engine } from '../../../peer/engine/engine.ts';
-import type { LoopWeights } from '../../../peer/sync/loop-weights.ts';
 import { evaluationTopic, type Result, type Scores, type Site } from '../../../protocols/evaluation/messages.ts';
 import type { Network } from '../../../protocols/network.ts';
 import { fetchRegion } from '../../../protocols/tensors/tensor-fetch.ts';
@@ -48,7 +48,7 @@ export interface LoopEvaluationComponents {
   readonly createSpool: CreateSpool;
   readonly engine: Engine;
   readonly accumulator: AccumulatorHost;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly pause: () => Promise<void>;
   readonly best: BestModelKeeper | null;
   /** Returns the initial values of the frozen tensors, unless they are too large to keep. */

@@ -1,5 +1,5 @@
-import type { Accumulator } from '../../../peer/accumulator/accumulator.ts';
-import { CHUNK_VALUES, type LoopWeights } from '../../../peer/sync/loop-weights.ts';
+import type { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
+import { CHUNK_VALUES, type ReplicaWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import { decodeFrame, decodeUpdate } from '../../../protocols/updates/frame.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import type { LogEntry, UpdateLog } from '../../../src/sum/update-log.ts';
@@ -10,7 +10,7 @@ import type { Spool } from '../../../src/support/spool.ts';
 
 export interface WeightSource {
   readonly accumulator: Accumulator;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly log: UpdateLog;
   readonly layout: TensorLayout;
 }

@@ -1,14 +1,14 @@
+import type { ReplicaWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import type { Member } from '../../../peer/membership/member.ts';
 import { type ArrivalComponents, awaitUpdates } from '../../../peer/sync/closing/arrivals.ts';
 import type { Flusher } from '../../../peer/sync/flusher.ts';
-import type { LoopWeights } from '../../../peer/sync/loop-weights.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 
 /** If this fraction of the entries has jumped, the rest was probably loaded too, and only changed less. */
 const WHOLE_MODEL_SHARE = 0.25;
 
 export interface FinalAverageComponents extends ArrivalComponents {
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly flusher: Flusher;
 }
 

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host.ts';
+import type { ReplicaWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import type { Engine } from '../../../peer/engine/engine.ts';
 import { reportOf } from '../../../peer/engine/metrics.ts';
 import type { PeerReport } from '../../../peer/events/events.ts';
 import { awaitUpdates, missingUpdates } from '../../../peer/sync/closing/arrivals.ts';
 import type { ClosingPasses } from '../../../peer/sync/closing/closing-passes.ts';
 import type { Flusher } from '../../../peer/sync/flusher.ts';
-import type { LoopWeights } from '../../../peer/sync/loop-weights.ts';
 import type { Network } from '../../../protocols/network.ts';
 import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
 import { inlinePool } from '../../../src/kernels/job-pool.ts';
@@ -33,7 +33,7 @@ export interface LoopEndingComponents {
   readonly engine: Engine;
   readonly accumulator: AccumulatorHost;
   readonly tensors: SharedTensors;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly status: LoopStatusBoard;
   readonly average: FinalAverage;
   readonly tail: TailAverage;

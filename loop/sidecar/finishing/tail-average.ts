@@ -2,11 +2,11 @@ import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host
 import type { Engine } from '../../../peer/engine/engine.ts';
 import type { Member } from '../../../peer/membership/member.ts';
 import { SKEWED_LABELS } from '../../../peer/planner/label-skew.ts';
-import type { LoopFairness } from '../../../peer/sync/loop-fairness.ts';
+import type { Fairness } from '../../../peer/sync/fairness.ts';
 import type { LearningRule } from '../../../peer/sync/rule/learning-rule.ts';
 import { decodeFrame, decodeUpdate } from '../../../protocols/updates/frame.ts';
 import { entriesBefore, extentOf } from '../../../src/codecs/gaps.ts';
-import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
+import type { Delta } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { CreateSpool, Spool } from '../../../src/support/spool.ts';
@@ -23,7 +23,7 @@ export interface TailAverageComponents {
   readonly engine: Engine;
   readonly host: AccumulatorHost;
   readonly status: LoopStatusBoard;
-  readonly fairness: LoopFairness;
+  readonly fairness: Fairness;
   readonly rule: LearningRule;
   readonly createSpool: CreateSpool;
 }
@@ -94,7 +94,7 @@ export class TailAverage {
 
   /** Call once all peers have published their training. It changes the residual so that publishing it leads to the mean. */
   *apply(): SlicedTask {
-    const { residual, unit } = this.#components.host.accumulator;
+    const { accumulator } = this.#components.host;
     const { strength } = this.#currentWindow();
     // What only one peer trains does not oscillate, nor does a table, whose latest rows the mean would take back.
     const shares = this.#layout.tensors.map((_, tensor) => strength * this.#components.rule.overlapOf(tensor));
@@ -102,7 +102,7 @@ export class TailAverage {
     for (const { fraction, delta } of this.#updates()) {
       const weight = fraction > 1 ? 1 : oscillation * weightBefore(fraction);
       for (const [tensor, part] of partsByTensor(delta, this.#layout))
-        addInUnits(residual, part, -unit * weight * shares[tensor]!);
+        accumulator.accumulateUpdate(part, -weight * shares[tensor]!);
       yield;
     }
   }

@@ -1,4 +1,5 @@
 import { sampleIndex } from '../../../peer/accumulator/guards/step-size.ts';
+import type { ChunkChange } from '../../../peer/accumulator/vectors/chunk-change.ts';
 import { SKETCH_VALUES } from '../../../protocols/status/constants.ts';
 
 /** Entries of each chunk that enter the sketch. */
@@ -25,12 +26,9 @@ export class BatchSketch {
   #entries = 0;
 
   /** Adds a chunk of a sync. */
-  addStep(before: Float32Array, after: Float32Array): void {
+  addStep(chunk: ChunkChange): void {
     if (this.values !== null) return;
-    for (let k = Math.min(SAMPLES, after.length) - 1; k >= 0; k--) {
-      const at = sampleIndex(k, after.length);
-      this.#add(after[at]! - before[at]!);
-    }
+    for (let k = Math.min(SAMPLES, chunk.length) - 1; k >= 0; k--) this.#add(chunk.at(sampleIndex(k, chunk.length)));
   }
 
   /**

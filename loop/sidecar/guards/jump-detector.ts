@@ -1,4 +1,5 @@
 import { sampleIndex } from '../../../peer/accumulator/guards/step-size.ts';
+import type { ChunkChange } from '../../../peer/accumulator/vectors/chunk-change.ts';
 import type { Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 
@@ -70,19 +71,18 @@ export class JumpDetector {
   }
 
   /** Returns the parts of a chunk that have jumped in `steps` steps. */
-  jumpsIn(before: Float32Array, after: Float32Array, offset: number, steps: number): Range[] {
+  jumpsIn(chunk: ChunkChange, steps: number): Range[] {
+    const { offset, length } = chunk;
     const isLast = this.#isLast;
     // Steps partly cancel each other, so a few of them may move an entry as far as many do.
     const scaled = ({ largest, perStep }: Change) => (steps === 0 ? perStep : Math.max(largest, steps * perStep));
     const recent = Math.max(...this.#recent.map(scaled));
     const counted = Math.max(1, steps);
     const jumps: Range[] = [];
-    for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + after.length })) {
+    for (const { tensor, low, high } of tensorSlices(this.#layout, { low: offset, high: offset + length })) {
       let change = 0;
-      for (let k = Math.min(SAMPLES, high - low) - 1; k >= 0; k--) {
-        const at = low - offset + sampleIndex(k, high - low);
-        change = Math.max(change, Math.abs(after[at]! - before[at]!));
-      }
+      for (let k = Math.min(SAMPLES, high - low) - 1; k >= 0; k--)
+        change = Math.max(change, Math.abs(chunk.at(low - offset + sampleIndex(k, high - low))));
       this.#uploaded.set(tensor.name, Math.min(counted, this.#uploaded.get(tensor.name) ?? counted));
       // If a sync covers more of a tensor's steps than all earlier ones, they may have grown in proportion during a warm-up.
       const baseline = recent * Math.max(1, steps / (this.#known.get(tensor.name) || 1));

@@ -1,21 +1,13 @@
-import type { Accumulator } from '../../../peer/accumulator/accumulator.ts';
-import { sampleEntries } from '../../../peer/accumulator/guards/step-size.ts';
 import { UpdateGuard } from '../../../peer/accumulator/guards/update-guard.ts';
+import type { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
+import type { ChunkChange } from '../../../peer/accumulator/vectors/chunk-change.ts';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
 import type { Member } from '../../../peer/membership/member.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { sameBits } from '../../../src/support/bytes.ts';
 import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import { MovingMedian } from '../../../src/support/moving-median.ts';
 import { FinishedSite } from './finished-site.ts';
 import type { RestartedLoop } from './restarted-loop.ts';
-
-/** How a chunk of the weights has changed: the largest change of an entry, and the root mean square before and after. */
-interface ChunkChange {
-  readonly largest: number;
-  readonly rmsBefore: number;
-  readonly rmsAfter: number;
-}
 
 /** Steps that are this many times as large as another peer's come from another learning rate, not from other data. */
 const MISMATCH_FACTOR = 40;
@@ -101,17 +93,16 @@ export class StepMonitor {
     if (this.finishedSite.isOver) this.#scale = 0;
   }
 
-  /** Returns whether a chunk needs no correction. `before` is the chunk as it was handed out, `steps` steps ago. */
-  accepts(before: Float32Array, after: Float32Array, offset: number, steps: number): boolean {
-    if (this.#measured === null && steps > 0 && this.#rejection === null)
-      this.#checkUnmeasured(before, after, offset, steps);
+  /** Returns whether a chunk needs no correction. It was handed out `steps` steps ago. */
+  accepts(chunk: ChunkChange, steps: number): boolean {
+    if (this.#measured === null && steps > 0 && this.#rejection === null) this.#checkUnmeasured(chunk, steps);
     return this.#rejection === null && this.#scale === 1;
   }
 
   /** Takes the rejected part of the steps out of a chunk. */
-  correct(before: Float32Array, after: Float32Array): void {
-    if (this.#rejection !== null) after.set(before);
-    else for (let i = 0; i < after.length; i++) after[i] = before[i]! + this.#scale * (after[i]! - before[i]!);
+  correct(chunk: ChunkChange): void {
+    if (this.#rejection !== null) chunk.discard();
+    else chunk.scale(this.#scale);
   }
 
   /** Returns whether the steps were discarded, and why unless that is known. Throws TRAINING_DIVERGED if that keeps happening. */
@@ -201,12 +192,12 @@ export class StepMonitor {
     return Math.abs((status?.samples ?? 0) - own) <= NEARBY.share * own + NEARBY.steps;
   }
 
-  #checkUnmeasured(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
-    const { largest, rmsBefore, rmsAfter } = changeOf(before, after);
+  #checkUnmeasured(chunk: ChunkChange, steps: number): void {
+    const { largest, rmsBefore, rmsAfter } = chunk.measure();
     const change = largest / steps;
     // Weights that are not finite end the loop with an error that names the tensor.
     if (!Number.isFinite(change)) return;
-    const key = `${offset}+${after.length}`;
+    const key = `${chunk.offset}+${chunk.length}`;
     const calm = (this.#guard.isSpike(change) ? this.#calmNorms.get(key) : undefined) ?? rmsBefore;
     this.#calmNorms.set(key, calm);
     const scale = Math.max(calm, MIN_WEIGHT_SCALE);
@@ -222,23 +213,4 @@ export class StepMonitor {
       this.#rejection = error;
     }
   }
-}
-
-/** Measures a sample of the entries. If most of that is unchanged, it may miss those that train, so all are measured. */
-function changeOf(before: Float32Array, after: Float32Array): ChunkChange {
-  const [from, to] = [Float32Array.from(sampleEntries(before)), Float32Array.from(sampleEntries(after))];
-  const changed = to.filter((value, k) => value !== from[k]).length;
-  const isRepresentative = 2 * changed >= to.length || sameBits(before, after);
-  return isRepresentative ? measure(from, to) : measure(before, after);
-}
-
-function measure(before: Float32Array, after: Float32Array): ChunkChange {
-  let [largest, squaresBefore, squaresAfter] = [0, 0, 0];
-  for (let i = 0; i < after.length; i++) {
-    largest = Math.max(largest, Math.abs(after[i]! - before[i]!));
-    squaresBefore += before[i]! ** 2;
-    squaresAfter += after[i]! ** 2;
-  }
-  const rmsOf = (squares: number) => Math.sqrt(squares / after.length);
-  return { largest, rmsBefore: rmsOf(squaresBefore), rmsAfter: rmsOf(squaresAfter) };
 }

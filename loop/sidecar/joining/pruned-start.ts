@@ -1,5 +1,5 @@
 import type { Region } from '../../../peer/accumulator/region.ts';
-import { createChunk } from '../../../peer/sync/loop-weights.ts';
+import { createChunk } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import type { CompressionPlan } from '../../../src/compression/named/plan.ts';
 import { countZeros } from '../../../src/kernels/masks.ts';
 import { chunksOf, type Range } from '../../../src/sum/delta.ts';

@@ -1,9 +1,9 @@
 import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host.ts';
+import { type ReplicaWeights, requireFiniteWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import { isFinishing } from '../../../peer/engine/completion.ts';
 import type { Engine } from '../../../peer/engine/engine.ts';
 import { contributes, type Member } from '../../../peer/membership/member.ts';
 import { awaitUpdates } from '../../../peer/sync/closing/arrivals.ts';
-import { type LoopWeights, requireFiniteWeights } from '../../../peer/sync/loop-weights.ts';
 import type { PartitionSync } from '../../../peer/sync/partition-sync.ts';
 import type { LoopStatus } from '../../../protocols/status/messages.ts';
 import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
@@ -22,7 +22,7 @@ export interface LoadedWeightsComponents {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly host: AccumulatorHost;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly partitions: PartitionSync;
   readonly status: LoopStatusBoard;
 }
@@ -57,7 +57,7 @@ export class LoadedWeights {
   /** Takes a chunk of the loop's weights. Throws TRAINING_DIVERGED. */
   upload(values: Float32Array, offset: number): void {
     requireFiniteWeights(this.#config.layout, values, offset);
-    this.#components.weights.handedOut(offset, values.length).set(values);
+    this.#components.weights.replaceHandedOut(values, offset);
   }
 
   /** Begins to wait for the other peers, after the last chunk. `steps` is the number of steps since the last sync. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
+import { CHUNK_VALUES, type ReplicaWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
-import { CHUNK_VALUES, type LoopWeights } from '../../../peer/sync/loop-weights.ts';
 import { hasOtherReplicas } from '../../../peer/sync/replica-schedule.ts';
 import type { ReplicaCompressor } from '../../../src/compression/named/replica-compressor.ts';
 import {
@@ -20,7 +20,7 @@ import type { LoopSchedule } from '../loop-schedule.ts';
 
 export interface LoopCompressionComponents {
   readonly compressor: ReplicaCompressor;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly schedule: LoopSchedule;
   readonly node: SwarmNode;
   /** Lets the network and the user's loop run. */

@@ -1,12 +1,13 @@
-import type { Accumulator } from '../../../peer/accumulator/accumulator.ts';
 import type { StepScaling } from '../../../peer/accumulator/step-scaling.ts';
+import type { EntrySums } from '../../../peer/accumulator/update-queue.ts';
+import type { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
+import type { ChunkChange } from '../../../peer/accumulator/vectors/chunk-change.ts';
+import type { Collected } from '../../../peer/accumulator/vectors/collect-entries.ts';
+import type { Destination } from '../../../peer/accumulator/vectors/hand-out.ts';
+import { CHUNK_VALUES, type ReplicaWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import type { Engine } from '../../../peer/engine/engine.ts';
-import type { Collected } from '../../../peer/sync/collect-entries.ts';
-import type { Destination } from '../../../peer/sync/hand-out.ts';
-import { CHUNK_VALUES, isSame, type LoopWeights } from '../../../peer/sync/loop-weights.ts';
 import type { NextSync, PartitionSync, RoundReport } from '../../../peer/sync/partition-sync.ts';
 import type { LearningRule } from '../../../peer/sync/rule/learning-rule.ts';
-import type { EntrySums } from '../../../peer/sync/update-queue.ts';
 import { regrows } from '../../../src/compression/schedule.ts';
 import { Scratch } from '../../../src/kernels/job-pool.ts';
 import { chunksOf, intersects, type Range } from '../../../src/sum/delta.ts';
@@ -24,7 +25,6 @@ import type { ModelTensor } from '../model-layout.ts';
 import type { LoopState } from '../storage/loop-state.ts';
 import type { LoopCompression } from './loop-compression.ts';
 import type { LoopPriority } from './loop-priority.ts';
-import { copyWithoutPrunedSteps } from './pruned-steps.ts';
 import { SyncTimer } from './sync-timer.ts';
 
 /** An accelerator works behind its host, so the next sync has to begin before the host has the result of the last. */
@@ -47,7 +47,7 @@ export interface LoopSyncComponents {
   readonly partitions: PartitionSync;
   /** Whether the loop's weights are on an accelerator. */
   readonly isAccelerated: boolean;
-  readonly weights: LoopWeights;
+  readonly weights: ReplicaWeights;
   readonly monitor: StepMonitor;
   /** Null if peers trust each other. */
   readonly probe: LoopProbe | null;
@@ -151,7 +151,7 @@ export class LoopSync {
     return this.#partitions.isUncorrected && !this.#components.status.splitsData;
   }
 
-  /** See `LoopFairness.skew`. */
+  /** See `Fairness.skew`. */
   get skew(): number {
     return this.#partitions.fairness.skew;
   }
@@ -170,7 +170,7 @@ export class LoopSync {
   }
 
   /**
-   * Hands out received entries from a position on. See `LoopWeights.collect`.
+   * Hands out received entries from a position on. See `ReplicaWeights.collect`.
    *
    * @param isEarly Whether the loop may take the next partition's snapshot before it adds them. They then skip that
    *   partition, which gets them with its correction.
@@ -279,8 +279,7 @@ export class LoopSync {
     const { accumulator, status } = this.#components;
     const { mistakes } = status;
     if (!hasSteps && !hadBaseline && this.#jumps.hasBaseline) mistakes.onUncountedChange();
-    else if (!this.#hasChanged && this.#beginsAtStart)
-      mistakes.onUnchanged(accumulator.sum.values.every((value) => value === 0));
+    else if (!this.#hasChanged && this.#beginsAtStart) mistakes.onUnchanged(accumulator.isSumWithin(0));
   }
 
   /** Lets the guard judge the upload that has ended. Throws TRAINING_DIVERGED. */
@@ -337,18 +336,17 @@ export class LoopSync {
     const freezesPruned =
       compressor !== null && !weights.keepsLast && (phase.isMixed || !regrows(compressor.plan.density));
     let values = freezesPruned ? this.#corrected.take(uploaded.length) : uploaded;
-    if (freezesPruned) yield* copyWithoutPrunedSteps(weights, this.#layout, { uploaded, offset }, values);
+    if (freezesPruned) yield* weights.copyWithoutPrunedSteps(uploaded, offset, values);
     for (const chunk of chunks) {
-      const before = weights.handedOut(chunk.low, chunk.high - chunk.low);
-      const after = () => values.subarray(chunk.low - offset, chunk.high - offset);
+      const change = () => weights.changeTo(values.subarray(chunk.low - offset, chunk.high - offset), chunk.low);
       const steps = this.#partitions.cursor.stepsSince(chunk) + (this.#lastSteps ?? syncedSteps);
-      this.#hasChanged ||= !isSame(before, after());
+      this.#hasChanged ||= !change().isZero;
       // An edit just before the end is no step.
-      if (!monitor.accepts(before, after(), chunk.low, this.#lastSteps === 0 ? 0 : steps)) {
+      if (!monitor.accepts(change(), this.#lastSteps === 0 ? 0 : steps)) {
         if (values === uploaded) values = this.#copyOf(uploaded);
-        monitor.correct(before, after());
+        monitor.correct(change());
       }
-      if (!rows.has(tensorIndexAt(this.#layout, chunk.low))) this.#inspect(before, after(), chunk.low, steps);
+      if (!rows.has(tensorIndexAt(this.#layout, chunk.low))) this.#inspect(change(), steps);
       yield;
     }
     const hasJumped = (block: Range) => this.#newJumps.some((jump) => intersects(jump, block));
@@ -364,10 +362,10 @@ export class LoopSync {
   }
 
   /** Sketches the first step, and records the jumps in a chunk. */
-  #inspect(before: Float32Array, after: Float32Array, offset: number, steps: number): void {
+  #inspect(change: ChunkChange, steps: number): void {
     const { status, average } = this.#components;
-    status.mistakes.sketch.addStep(before, after);
-    for (const jump of this.#jumps.jumpsIn(before, after, offset, steps)) {
+    status.mistakes.sketch.addStep(change);
+    for (const jump of this.#jumps.jumpsIn(change, steps)) {
       this.#newJumps.push(jump);
       if (this.#lastSteps === null) this.#partitions.flusher.addJump(jump);
       else if (!this.#partitions.schedule.isPrivate) average.add(jump);

@@ -1,7 +1,7 @@
-import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
+import type { Delta } from '../../../src/sum/delta.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
 import { configError } from '../../../src/support/errors.ts';
-import type { Accumulator } from '../accumulator.ts';
+import type { Accumulator } from '../vectors/accumulator.ts';
 import type { BatchLosses, LossProbe } from './loss-probe.ts';
 
 /**
@@ -57,7 +57,7 @@ export class PoisoningDetector {
   constructor(accumulator: Accumulator, drawTrials: () => BatchLosses) {
     this.#accumulator = accumulator;
     this.#drawTrials = drawTrials;
-    this.#base = accumulator.sum.values.slice();
+    this.#base = accumulator.copySum().values;
     this.#weights = new Float32Array(this.#base.length);
   }
 
@@ -77,7 +77,7 @@ export class PoisoningDetector {
   /** Makes the current shared sum the base of the next check. Call it after the shared sum is replaced. */
   rebase(): void {
     for (const record of this.#records.values()) record.recent.fill(0);
-    this.#base.set(this.#accumulator.sum.values);
+    this.#accumulator.copySum(this.#base);
   }
 
   /**
@@ -160,8 +160,7 @@ export class PoisoningDetector {
   }
 
   #revert(delta: Delta): void {
-    const { residual, unit } = this.#accumulator;
-    addInUnits(residual, delta, -unit / this.#members);
+    this.#accumulator.accumulateUpdate(delta, -1 / this.#members);
   }
 
   #recordOf(peer: PeerName): PeerRecord {

@@ -1,8 +1,9 @@
 import { addInUnits, type Delta, deltaNorm } from '../../../src/sum/delta.ts';
-import { diverged, isWithin, MAX_FIXED_POINT_VALUE, MAX_MAGNITUDE } from '../../../src/sum/fixed-point.ts';
+import { diverged } from '../../../src/sum/fixed-point.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
 import { formatCount } from '../../../src/support/format.ts';
-import type { Accumulator } from '../accumulator.ts';
+import type { Accumulator } from '../vectors/accumulator.ts';
+import { overflows } from '../vectors/weight-range.ts';
 import { type BatchLosses, type LossProbe, typicalLoss } from './loss-probe.ts';
 import { Probation } from './probation.ts';
 
@@ -35,8 +36,6 @@ const STEP_SPIKE_FACTOR = 10;
 export const STEP_PEAK_DECAY = 0.99;
 /** One accepted step can raise the peak by at most this factor, so that a harmless spike does not hide the next. */
 const STEP_PEAK_GROWTH = 2;
-/** A peer's own update may not push a weight beyond this. The headroom is for concurrent updates from other peers. */
-const MAX_OWN_WEIGHT = (15 / 16) * MAX_FIXED_POINT_VALUE;
 
 /** A rejection that does not count as a divergence, for example because the harm is within the noise of training. */
 class MildRejection extends MurmurError {}
@@ -147,7 +146,7 @@ export class UpdateGuard {
 
   /** Like `check`, without comparing the update with earlier ones. That suits updates whose size follows the link. */
   async checkHarm(delta: Delta, norm = deltaNorm(delta), isSpike = false): Promise<void> {
-    if (overflows(this.#accumulator.sum.values, delta)) {
+    if (overflows(this.#accumulator, delta)) {
       throw diverged('an update would push a weight out of the fixed-point range');
     }
     if (norm === 0) return;
@@ -213,19 +212,6 @@ export class UpdateGuard {
 function fitsSkewedShard(own: LossChange, referenceLoss: number): boolean {
   if (!(logRatio(own.before, referenceLoss) <= MAX_HARM)) return false;
   return logRatio(own.after, own.before) <= MAX_SUSPECT_HARM || logRatio(referenceLoss, own.after) > MAX_HARM;
-}
-
-/** Returns whether a peer's own update would push an entry of the shared sum too close to the fixed-point limit. */
-function overflows(sum: Int32Array, { positions, offset, values }: Delta): boolean {
-  // A native scan rules out overflow for nearly every dense update, because its entries are bounded.
-  const isFarFromLimit = () => isWithin(sum.subarray(offset, offset + values.length), MAX_OWN_WEIGHT - MAX_MAGNITUDE);
-  if (positions === null && isFarFromLimit()) return false;
-  for (let k = 0; k < values.length; k++) {
-    const before = sum[offset + (positions === null ? k : positions[k]!)]!;
-    const after = Math.abs(before + values[k]!);
-    if (after > MAX_OWN_WEIGHT && after > Math.abs(before)) return true;
-  }
-  return false;
 }
 
 function logRatio(loss: number, reference: number): number {

@@ -1,6 +1,5 @@
 import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { MAX_PARTITIONS } from '../../../src/config/swarm-config.ts';
-import { fixedPointValues } from '../../../src/sum/fixed-point.ts';
 import { allEntries } from '../all-entries.ts';
 import type { PinnedStrategy } from '../strategy.ts';
 import { AssumedSwarmClock, withoutUpdates } from './isolation.ts';
@@ -47,9 +46,9 @@ export const none: PinnedStrategy = {
     () => ({ localSteps: exchange.localSteps, partitions: 1, density: 1 }),
   lookahead: 1,
   // The update is never sent, so it needs no payload.
-  encode: ({ accumulator: { residual, unit } }) => ({
+  encode: ({ accumulator }) => ({
     code: denseFp32Codec.id,
     encoded: { magnitudes: [], payload: new Uint8Array(0) },
-    delta: { positions: null, offset: 0, values: fixedPointValues(residual, unit) },
+    delta: { positions: null, offset: 0, values: accumulator.roundResidual() },
   }),
 };

@@ -6,11 +6,15 @@ import { formatBytes, formatSeconds } from '../../../src/support/format.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import type { Clock } from '../../../src/system/clock.ts';
 import { PeriodicTasks } from '../../../src/system/periodic-tasks.ts';
-import type { Accumulator } from '../../accumulator/accumulator.ts';
+import type { Accumulator } from '../../accumulator/vectors/accumulator.ts';
+import {
+  type ResidualSurvey,
+  type SurveyedPartition,
+  surveyResidual,
+} from '../../accumulator/vectors/residual-survey.ts';
 import type { Engine } from '../../engine/engine.ts';
 import type { PartitionSync } from '../partition-sync.ts';
 import { LINEAR_PEERS } from '../rule/factors.ts';
-import { type ResidualSurvey, type SurveyedPartition, surveyResidual } from './residual-survey.ts';
 import type { Piece } from './upload-pacer.ts';
 
 /** The passes stop at this unpublished fraction of the weight changes. Near a minimum, the loss grows with its square. */

@@ -1,11 +1,12 @@
 import type { Job } from '../../../src/kernels/job-pool.ts';
-import { subtractRows, sumOf } from '../../../src/kernels/matrices.ts';
+import { combineRows, type Difference, type Matrix, matrixOf, sumOf } from '../../../src/kernels/matrices.ts';
 import { withWorkspace } from '../../../src/kernels/workspace.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
-import { isSame, isZero } from '../loop-weights.ts';
-import type { SyncedTensor } from '../synced-tensor.ts';
+import type { SyncedTensor } from '../../accumulator/synced-tensor.ts';
+import { BlockVectors, type VectorViews } from '../../accumulator/vectors/block-vectors.ts';
 import type { Block } from './blocks.ts';
 import { DampedSum, type SyncConditions, type SyncedBlock } from './damped-sum.ts';
+import { dominantPart } from './dominant-part.ts';
 import type { Response } from './measured-gain.ts';
 import type { Measures, TensorState } from './tensor-state.ts';
 
@@ -27,12 +28,8 @@ export interface AccumulateInput {
   /** Consecutive blocks of the tensor. Each of the arrays below covers exactly these blocks. */
   readonly blocks: readonly (Block & BlockHistory)[];
   readonly weights: Float32Array;
-  /**
-   * The weights that the loop was last given, plus the updates that the loop has collected since. The final sync of a
-   * run overwrites this array with `weights`.
-   */
-  readonly handedOut: Float32Array;
-  readonly residual: Float32Array;
+  /** The final sync of a run replaces the handed-out weights with `weights`. */
+  readonly vectors: VectorViews;
   /** An output array for the shift, which is subtracted from the loop's next weights. */
   readonly shift: Float32Array | null;
 }
@@ -52,7 +49,7 @@ export interface Accumulated {
 
 /**
  * Computes the change in some blocks of a tensor since their last sync, and adds that change to the residual according
- * to the damped sum.
+ * to the damped sum. The phases of a block run back to back, while it is in the cache.
  */
 export const accumulateJob: Job<AccumulateInput, Accumulated> = {
   name: 'accumulate',
@@ -78,29 +75,53 @@ function accumulateBlock(
   const { conditions } = input;
   const { measures } = input.state;
   const first = input.blocks[0]!.low;
-  const partOf = (values: Float32Array) => values.subarray(block.low - first, block.high - first);
-  const [before, after, residual] = [partOf(input.handedOut), partOf(input.weights), partOf(input.residual)];
-  if (isSame(before, after) && isZero(residual)) return;
-  const difference = subtractRows(before, after, block.columns, rule.skipped.subarray(block.firstRow));
+  const [low, high] = [block.low - first, block.high - first];
+  const weights = input.weights.subarray(low, high);
+  const vectors = new BlockVectors(input.vectors, { low, high });
+  if (vectors.isIdle(weights)) return;
+  const difference = vectors.changeTo(weights, block.columns, rule.skipped.subarray(block.firstRow));
   const energy = sumOf(difference.energies);
   result.measures = measures;
   result.isFinite = Number.isFinite(energy);
   if (!result.isFinite) return;
-  if (conditions.finalOthers !== null) before.set(after);
+  if (conditions.finalOthers !== null) vectors.keep(weights);
   // Treat a block's first change as an edit that all peers have made, because there are no earlier changes to compare
   // it with. Do not do so if `overlap` is 0, which means that no other peer updates the rows that this peer trains.
-  const synced = { ...block, ...difference, residual, isEdit: block.isJump || (block.isFirst && measures.overlap > 0) };
-  if (conditions.soloFactor !== null) rule.keepAll(synced, conditions.soloFactor);
+  const synced = { ...block, ...difference, isEdit: block.isJump || (block.isFirst && measures.overlap > 0) };
+  const { change } = difference;
+  if (conditions.soloFactor !== null)
+    vectors.addToResidual(change, change, rule.soloFactors(synced, conditions.soloFactor));
   else if (conditions.finalOthers === null) {
-    const shift = rule.accumulate(synced, conditions);
-    if (shift !== null) partOf(input.shift!).set(shift.values);
+    const shift = addDamped(rule, synced, vectors, conditions);
+    if (shift !== null) input.shift!.set(shift.values, low);
   } else {
     // If the block holds a jump, weight all peers equally, even those that stopped training long ago. Their shares of
     // the jump then sum to 1.
     const ending = block.isJump ? { ...conditions, finalOthers: conditions.members - 1 } : conditions;
-    result.concluded.push({ block, shares: rule.conclude(synced, ending).slice() });
+    const { factors, shares } = rule.finalFactors(synced, ending);
+    vectors.addToResidual(change, change, factors);
+    result.concluded.push({ block, shares: shares.slice() });
     return;
   }
   result.energy.total += energy;
   if (measures.isTable && !rule.view.isVector) result.energy.tables += energy;
+}
+
+/** Adds a block's change to the residual. Returns the shift, which overwrites that change, or null if there is none. */
+export function addDamped(
+  rule: DampedSum,
+  block: SyncedBlock & Difference,
+  vectors: BlockVectors,
+  conditions: SyncConditions,
+): Matrix | null {
+  const { change, columns } = block;
+  const plan = rule.plan(block, vectors.residualEnergy(columns), conditions);
+  const gradient = plan.split && rule.gradient && matrixOf(rule.gradient, columns);
+  const dominant = plan.split ? dominantPart(block, { ...plan.split, gradient }) : change;
+  rule.observe(block, plan, conditions.effectivePeers, change.values, dominant.values);
+  rule.offer(block, vectors.addToResidual(change, dominant, rule.residualFactors(block, plan, conditions)));
+  const shiftFactors = rule.shiftFactors(block, plan, conditions);
+  if (shiftFactors === null) return null;
+  combineRows(change.values, dominant, dominant, shiftFactors);
+  return change;
 }

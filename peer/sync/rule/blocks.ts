@@ -1,7 +1,7 @@
 import { partitionRange, type Range } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import type { RowGrid } from '../../accumulator/row-magnitudes.ts';
-import type { SyncedTensor } from '../synced-tensor.ts';
+import type { SyncedTensor } from '../../accumulator/synced-tensor.ts';
 
 /**
  * A block has at most `BLOCK_ENTRIES` entries, and at most `MAX_SIDE` rows or columns. These limits bound the kernels'

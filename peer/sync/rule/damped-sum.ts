@@ -1,20 +1,12 @@
-import {
-  combineRows,
-  type Difference,
-  empty,
-  energyOf,
-  type Matrix,
-  matrixOf,
-  sumOf,
-} from '../../../src/kernels/matrices.ts';
+import { empty, type Matrix, sumOf } from '../../../src/kernels/matrices.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
-import type { SyncedTensor } from '../synced-tensor.ts';
+import type { SyncedTensor } from '../../accumulator/synced-tensor.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
-import { dominantPart } from './dominant-part.ts';
-import { type BlockKind, factorsOf, GAIN, LINEAR_PEERS, rowFactorsOf, withEdit } from './factors.ts';
+import type { DominantPartOptions } from './dominant-part.ts';
+import { type BlockKind, type Factors, factorsOf, GAIN, LINEAR_PEERS, rowFactorsOf, withEdit } from './factors.ts';
 import type { Response } from './measured-gain.ts';
-import { type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
+import { type RowFigures, type RowShares, RowSharing, type SwarmCounts } from './row-sharing.ts';
 import { Similarity } from './similarity.ts';
 import { createTensorState, rowRecord, type TensorState } from './tensor-state.ts';
 
@@ -28,7 +20,7 @@ export interface SyncConditions extends SwarmCounts {
   readonly effectivePeers: number;
   /** The planned bits per entry of an update. */
   readonly rate: number;
-  /** See `LoopFairness.oscillation`. */
+  /** See `Fairness.oscillation`. */
   readonly oscillation: number;
   /**
    * The fraction of the other peers' latest updates that will arrive only after the loop has been given its next
@@ -46,38 +38,44 @@ export interface SyncConditions extends SwarmCounts {
   readonly finalOthers: number | null;
 }
 
-/** A block of the loop's weights in a sync. */
-export interface SyncedBlock extends Block, Difference {
-  readonly residual: Float32Array;
+/** What is known about the change in a block of the loop's weights. */
+export interface SyncedBlock extends Block, RowFigures {
   /** Whether the change may be an edit of the weights, such as `load_state_dict`, that all peers have made. */
   readonly isEdit: boolean;
   /** Whether the residual holds an edit that has not been published in full. */
   readonly holdsEdit: boolean;
 }
 
+/** What the rule decides for a block before the dominant part of its change is known. */
+export interface BlockPlan extends RowShares {
+  readonly factors: Factors;
+  /** The energy that the last update has left in the block's residual. */
+  readonly left: number;
+  /** How to find the dominant part. Null if the whole change counts as dominant. */
+  readonly split: Omit<DominantPartOptions, 'gradient'> | null;
+}
+
 /**
- * Computes `residual = decay * residual + gain * (change - dominant) + dominantGain * dominant`, with separate factors
- * for each row. Returns the energy in each row of the result.
+ * Returns the three coefficients for each row of
+ * `residual = decay * residual + gain * (change - dominant) + dominantGain * dominant`.
  */
-function addDamped(
-  residual: Float32Array,
-  change: Matrix,
-  dominant: Matrix,
+function coefficientsOf(
+  { energies }: RowFigures,
   rowFactors: (row: number) => { decay: number; gain: number; dominantGain?: number },
-): Float32Array {
-  const coefficients = empty(change.rows, 3);
-  for (let row = 0, at = 0; row < change.rows; row++) {
+): Matrix {
+  const coefficients = empty(energies.length, 3);
+  for (let row = 0, at = 0; row < energies.length; row++) {
     const { decay, gain, dominantGain = gain } = rowFactors(row);
     coefficients.values[at++] = decay;
     coefficients.values[at++] = gain;
     coefficients.values[at++] = dominantGain - gain;
   }
-  return combineRows(residual, change, dominant, coefficients);
+  return coefficients;
 }
 
 /**
- * The learning rule for one tensor. It sums the peers' steps, but averages the dominant part of those steps. See
- * docs/concepts/exchange.md.
+ * The decisions of the learning rule for one tensor. The rule sums the peers' steps, but averages the dominant part of
+ * those steps; see docs/concepts/exchange.md. Figures per row go in and factors come out, which `accumulateJob` applies.
  */
 export class DampedSum {
   readonly view: MatrixView;
@@ -112,20 +110,30 @@ export class DampedSum {
     this.#offered = rowRecord(state, 'offered');
   }
 
-  /** Adds a change to the residual, and updates the lookahead. Returns the shift, if there is one. See `#shiftOf`. */
-  accumulate(block: SyncedBlock, conditions: SyncConditions): Matrix | null {
-    const { members, effectivePeers } = conditions;
-    const { peers, shares } = this.#measureRows(block, conditions);
+  /** Begins a sync of a block. `left` is the energy in its residual. */
+  plan(block: SyncedBlock, left: number, conditions: SyncConditions): BlockPlan {
+    const { effectivePeers: peers, rate } = conditions;
+    const rowShares = this.#measureRows(block, conditions);
     const kind = this.#kindOf(block, conditions);
-    const left = energyOf({ values: block.residual, columns: block.columns });
-    const published = this.#publishedOf(block, left, conditions.rate);
-    const swarm = { ...conditions, peers: effectivePeers, gain: this.gain, published };
+    const swarm = { ...conditions, peers, gain: this.gain, published: this.#publishedOf(block, left, rate) };
     const factors = withEdit(factorsOf(kind, swarm), block);
-    const isLargeSwarm = effectivePeers > LINEAR_PEERS;
-    const dominant = this.#dominantPartOf(block, kind, factors.knee, isLargeSwarm);
-    if (dominant !== block.change && isLargeSwarm)
-      this.#measureResponse(block, dominant, factors.gain, 1 / effectivePeers);
-    this.similarity.measureCorrelation(block, block.change.values, dominant.values);
+    if (kind === 'table' || kind === 'vector') return { ...rowShares, factors, left, split: null };
+    const { pooled: factor, rows, measures } = this.state;
+    const pooled = peers > LINEAR_PEERS && factor.length > 0 && block.energies.length < rows ? { factor, rows } : null;
+    return { ...rowShares, factors, left, split: { knee: factors.knee, pooled, seed: measures.syncs++ } };
+  }
+
+  /** Compares a change and its dominant part with the received updates. It reads only the sampled entries. */
+  observe(block: Block, { factors }: BlockPlan, peers: number, change: Float32Array, dominant: Float32Array): void {
+    const contributionAt = (at: number) => factors.gain * (change[at]! - dominant[at]!) + (1 / peers) * dominant[at]!;
+    if (dominant !== change && peers > LINEAR_PEERS)
+      this.similarity.addResponse(this.response, block, (at) => contributionAt(at) / this.#unit);
+    this.similarity.measureCorrelation(block, change, dominant);
+  }
+
+  /** Returns the coefficients with which the change is added to the residual, and updates the lookahead. */
+  residualFactors(block: SyncedBlock, { peers, shares, factors, left }: BlockPlan, conditions: SyncConditions): Matrix {
+    const { members } = conditions;
     const { measures } = this.state;
     const correlation = block.isEdit || conditions.isStalled || this.view.isVector ? 1 : measures.correlation;
     const similarity = Math.max(correlation, measures.spike);
@@ -133,7 +141,7 @@ export class DampedSum {
     const added = sumOf(block.energies) / lerp(1, members, correlation) ** 2;
     const freshness = added / (added + left) || 0;
     const lookaheads = this.lookahead.subarray(block.firstRow);
-    const offered = addDamped(block.residual, block.change, dominant, (row) => {
+    return coefficientsOf(block, (row) => {
       const rowFactors = rowFactorsOf(factors, {
         peers: peers[row]!,
         share: shares[row]!,
@@ -144,92 +152,78 @@ export class DampedSum {
       lookaheads[row] = lerp(lookaheads[row]!, rowFactors.lookahead, freshness);
       return rowFactors;
     });
-    if (block.columns === this.view.columns) this.#offered.set(offered, block.firstRow);
-    return this.#shiftOf(block, conditions, dominant, shares);
+  }
+
+  /** Records the energy in each row of a block's new residual. */
+  offer({ columns, firstRow }: Block, energies: Float32Array): void {
+    if (columns === this.view.columns) this.#offered.set(energies, firstRow);
   }
 
   /**
-   * Handles the last sync of a run: sets the residual to this peer's share of `replica - shared weights`. A row that
-   * all peers train thus ends as the mean of the replicas, and a row that only this peer trains keeps its whole change.
-   * Returns each row's share.
+   * Returns the coefficients of the shift on the change and its dominant part, or null if there is no shift. The shift
+   * is subtracted from the loop's next weights, and has two terms:
+   * - With non-IID shards, a multiple of `change` moves the replica back, so that the next pass is centered on the
+   *   shared weights.
+   * - While updates are in flight, a negative multiple of `dominant` moves the replica ahead by their expected effect.
    */
-  conclude(block: SyncedBlock, conditions: SyncConditions): Float32Array {
+  shiftFactors(block: SyncedBlock, { shares }: BlockPlan, conditions: SyncConditions): Matrix | null {
+    const { members, conflict, oscillation, inFlight } = conditions;
+    const { isTable, spike } = this.state.measures;
+    if ((oscillation === 0 && inFlight === 0) || block.isEdit || isTable || members === 1) return null;
+    return coefficientsOf(block, (row) => ({
+      decay: CENTERING * oscillation * (1 - spike) * commonnessOf(shares[row]!, members),
+      gain: -inFlight * (1 - conflict) * (1 - spike) * (1 - shares[row]!),
+    }));
+  }
+
+  /**
+   * In the last sync of a run, the residual becomes this peer's share of `replica - shared weights`. A row that all
+   * peers train thus ends as the mean of the replicas, and a row that only this peer trains keeps its whole change.
+   * Returns the coefficients for that, and each row's share.
+   */
+  finalFactors(block: SyncedBlock, conditions: SyncConditions): { factors: Matrix; shares: Float32Array } {
     const { members, finalOthers } = conditions;
-    const { change, residual, firstRow, holdsEdit } = block;
+    const { firstRow, holdsEdit } = block;
     const { shares } = this.#measureRows(block, conditions);
     const shareAmong = (peers: number) => 1 / (1 + (finalOthers! * (peers - 1)) / Math.max(1, members - 1));
-    addDamped(residual, change, change, (row) => {
+    const factors = coefficientsOf(block, (row) => {
       const [peers, lookahead] = [1 / shares[row]!, this.lookahead[firstRow + row]!];
       shares[row] = shareAmong(peers);
       // Divide the old residual among at least `lookahead` peers, even if no other peer seems to train the row now. A
       // lookahead above 1 means that this residual also represents the residuals of other peers.
       return { decay: holdsEdit ? 1 : shareAmong(Math.max(peers, lookahead)) * lookahead, gain: shares[row]! };
     });
-    return shares;
+    return { factors, shares };
   }
 
   /**
-   * Sets the residual to `replica - shared weights`, for a peer that trains on its own. The latest change is multiplied
-   * by `ofSteps`, unless that change is an edit.
+   * Returns the coefficients that set the residual to `replica - shared weights`, for a peer that trains on its own.
+   * The latest change is multiplied by `ofSteps`, unless that change is an edit.
    */
-  keepAll({ change, residual, firstRow, isEdit }: SyncedBlock, ofSteps: number): void {
-    const lookahead = this.lookahead.subarray(firstRow, firstRow + change.rows);
-    addDamped(residual, change, change, (row) => ({ decay: lookahead[row]!, gain: isEdit ? 1 : ofSteps }));
+  soloFactors(block: SyncedBlock, ofSteps: number): Matrix {
+    const lookahead = this.lookahead.subarray(block.firstRow, block.firstRow + block.energies.length);
+    const factors = coefficientsOf(block, (row) => ({ decay: lookahead[row]!, gain: block.isEdit ? 1 : ofSteps }));
     lookahead.fill(1);
+    return factors;
   }
 
   #measureRows(block: SyncedBlock, conditions: SyncConditions): RowShares {
     // A part of a row is too small to compare with earlier changes.
     if (block.columns === this.view.columns)
-      this.similarity.measureSpike(sumOf(block.energies) / block.change.values.length);
+      this.similarity.measureSpike(sumOf(block.energies) / (block.high - block.low));
     return this.sharing.measure(block, conditions);
   }
 
-  #kindOf({ change, isEdit }: SyncedBlock, { members }: SyncConditions): BlockKind {
+  #kindOf({ energies, isEdit }: SyncedBlock, { members }: SyncConditions): BlockKind {
     if (this.state.measures.isTable) return 'table';
-    if (isEdit || this.view.isVector || change.rows === 1 || members === 1) return 'vector';
+    if (isEdit || this.view.isVector || energies.length === 1 || members === 1) return 'vector';
     return this.gradient === null ? 'matrix' : 'muon';
   }
 
-  /**
-   * Returns the formula's `p`. It is at least `1 - exp(-rate)`, because the last update may have been skipped.
-   *
-   * @param left The energy that the last update has left in the block's residual.
-   */
-  #publishedOf({ firstRow, change }: SyncedBlock, left: number, rate: number): number {
-    const unpublished = left / sumOf(this.#offered.subarray(firstRow, firstRow + change.rows));
+  /** Returns the formula's `p`. It is at least `1 - exp(-rate)`, because the last update may have been skipped. */
+  #publishedOf({ firstRow, energies }: SyncedBlock, left: number, rate: number): number {
+    const unpublished = left / sumOf(this.#offered.subarray(firstRow, firstRow + energies.length));
     return Number.isFinite(unpublished) && rate > 0 ? 1 - Math.min(unpublished, Math.exp(-rate)) : 1;
-  }
-
-  #dominantPartOf(block: SyncedBlock, kind: BlockKind, knee: number, mayPool: boolean): Matrix {
-    if (kind === 'table' || kind === 'vector') return block.change;
-    const gradient = this.gradient && matrixOf(this.gradient, block.columns);
-    const { pooled: factor, rows, measures } = this.state;
-    const pooled = mayPool && factor.length > 0 && block.change.rows < rows ? { factor, rows } : null;
-    return dominantPart(block, { knee, gradient, pooled, seed: measures.syncs++ });
-  }
-
-  #measureResponse(block: SyncedBlock, { values: dominant }: Matrix, gain: number, share: number): void {
-    const contributionAt = (at: number) => gain * (block.change.values[at]! - dominant[at]!) + share * dominant[at]!;
-    this.similarity.addResponse(this.response, block, (at) => contributionAt(at) / this.#unit);
-  }
-
-  /**
-   * Overwrites `block.change` with the shift and returns it, or returns null if there is no shift. The shift is
-   * subtracted from the loop's next weights, and has two terms:
-   * - With non-IID shards, a multiple of `change` moves the replica back, so that the next pass is centered on the
-   *   shared weights.
-   * - While updates are in flight, a negative multiple of `dominant` moves the replica ahead by their expected effect.
-   */
-  #shiftOf(block: SyncedBlock, conditions: SyncConditions, dominant: Matrix, shares: Float32Array): Matrix | null {
-    const { members, conflict, oscillation, inFlight } = conditions;
-    const { isTable, spike } = this.state.measures;
-    if ((oscillation === 0 && inFlight === 0) || block.isEdit || isTable || members === 1) return null;
-    addDamped(block.change.values, dominant, dominant, (row) => ({
-      decay: CENTERING * oscillation * (1 - spike) * commonnessOf(shares[row]!, members),
-      gain: -inFlight * (1 - conflict) * (1 - spike) * (1 - shares[row]!),
-    }));
-    return block.change;
   }
 }
 

@@ -27,7 +27,7 @@ export interface Factors {
   readonly lookahead: number;
   /** Scales the whole change. See `fairWeight`. */
   readonly weight: number;
-  /** From 0 for IID shards to 1. See `LoopFairness.conflict`. */
+  /** From 0 for IID shards to 1. See `Fairness.conflict`. */
   readonly conflict: number;
 }
 

@@ -5,9 +5,9 @@ import type { Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { MeasuredDelta, RowGrid } from '../../accumulator/row-magnitudes.ts';
-import type { Destination } from '../hand-out.ts';
-import type { LoopWeights } from '../loop-weights.ts';
-import type { SyncedTensor } from '../synced-tensor.ts';
+import type { SyncedTensor } from '../../accumulator/synced-tensor.ts';
+import type { Destination } from '../../accumulator/vectors/hand-out.ts';
+import type { ReplicaWeights } from '../../accumulator/vectors/replica-weights.ts';
 import { type Accumulated, accumulateJob, type BlockHistory } from './accumulate-job.ts';
 import { type Block, blocksOf, groupBlocks } from './blocks.ts';
 import { DampedSum, type SyncConditions } from './damped-sum.ts';
@@ -35,7 +35,7 @@ interface Group extends Range {
  */
 export class LearningRule {
   readonly #layout: TensorLayout<SyncedTensor>;
-  readonly #weights: LoopWeights;
+  readonly #weights: ReplicaWeights;
   readonly #tensors: readonly DampedSum[];
   readonly #gains: readonly MeasuredGain[];
   /** Buffers the chunks of the loop's weights until they cover one job per thread. */
@@ -49,18 +49,18 @@ export class LearningRule {
    * For each tensor, its share in the final sync: the maximum over its blocks of the mean row share. See `RowShares`.
    */
   readonly #finalShares = new Map<number, number>();
-  /** For the synced range, what is subtracted from the loop's next weights only. See `DampedSum.accumulate`. */
+  /** For the synced range, what is subtracted from the loop's next weights only. See `DampedSum.shiftFactors`. */
   #shift: Float32Array | null = null;
   #energy = { tables: 0, total: 0 };
   #sync: Sync | null = null;
   /** The jobs of this sync that have not run yet. */
   #groups: Group[] = [];
 
-  constructor(layout: TensorLayout<SyncedTensor>, weights: LoopWeights) {
+  constructor(layout: TensorLayout<SyncedTensor>, weights: ReplicaWeights) {
     this.#layout = layout;
     this.#weights = weights;
     this.#tensors = layout.tensors.map(
-      (tensor) => new DampedSum(tensor, weights.unit, createTensorState(tensor, weights.pool)),
+      (tensor) => new DampedSum(tensor, weights.accumulator.unit, createTensorState(tensor, weights.pool)),
     );
     this.#gains = layout.tensors.map(() => new MeasuredGain());
     this.#assembly = new Scratch(weights.pool);
@@ -218,15 +218,14 @@ export class LearningRule {
     return weights.pool.forEach(groups, accumulateJob, {
       prepare: (group) => ({
         tensor: this.#layout.tensors[group.tensor]!,
-        unit: weights.unit,
+        unit: weights.accumulator.unit,
         state: { ...this.#tensors[group.tensor]!.state, measures: group.measures },
         gradient: this.#tensors[group.tensor]!.gradient,
         gain: this.#gains[group.tensor]!.of(conditions.effectivePeers),
         conditions,
         blocks: group.blocks.map((block) => ({ ...block, ...historyOf(block) })),
         weights: valuesOf(group),
-        handedOut: weights.handedOut(group.low, group.high - group.low),
-        residual: weights.residual(group),
+        vectors: weights.viewsOf(group),
         shift: this.#shiftOf(group),
       }),
       conclude: (result, group) => {

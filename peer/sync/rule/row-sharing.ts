@@ -4,8 +4,8 @@ import type { Delta } from '../../../src/sum/delta.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
 import { lerp } from '../../../src/support/lerp.ts';
 import { addMagnitudes, type RowMagnitudes } from '../../accumulator/row-magnitudes.ts';
-import type { UpdateKind } from '../../accumulator/update-adder.ts';
-import type { SyncedTensor } from '../synced-tensor.ts';
+import type { SyncedTensor } from '../../accumulator/synced-tensor.ts';
+import type { UpdateKind } from '../../accumulator/vectors/update-adder.ts';
 import { type Block, type MatrixView, matrixViewOf } from './blocks.ts';
 import { type Measures, rowRecord, type TensorState } from './tensor-state.ts';
 
@@ -39,6 +39,9 @@ export interface SwarmCounts {
  */
 export type RowShares = Record<'peers' | 'shares', Float32Array>;
 
+/** The figures that the kernels report for each row of a change. */
+export type RowFigures = Omit<Difference, 'change'>;
+
 /** Measures how often this peer trains each row of a tensor, and how many other peers do. */
 export class RowSharing {
   /** The fraction of recent syncs in which this peer has trained each row. NaN before the row's first sync. */
@@ -70,12 +73,12 @@ export class RowSharing {
     if (kind === 'published' && mean > 0) this.#measures.entryMass = mean;
   }
 
-  hasDecayed({ cosines }: Difference, row: number): boolean {
+  hasDecayed({ cosines }: RowFigures, row: number): boolean {
     return cosines[row]! < DECAY_COSINE && !this.#view.isVector;
   }
 
   /** Updates the row statistics with a block's change, and returns the peer count and the share of each row. */
-  measure(block: Block & Difference & { readonly isEdit: boolean }, swarm: SwarmCounts): RowShares {
+  measure(block: Block & RowFigures & { readonly isEdit: boolean }, swarm: SwarmCounts): RowShares {
     const { energies, firstRow } = block;
     const rows = energies.length;
     const [recent, shares] = [empty(rows, 1).values, empty(rows, 1).values];

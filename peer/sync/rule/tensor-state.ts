@@ -1,6 +1,6 @@
 import { allocateFloats, inlinePool, type JobPool } from '../../../src/kernels/job-pool.ts';
 import type { Placed } from '../../../src/sum/tensor-layout.ts';
-import type { SyncedTensor } from '../synced-tensor.ts';
+import type { SyncedTensor } from '../../accumulator/synced-tensor.ts';
 import { matrixViewOf } from './blocks.ts';
 import { pooledLength } from './dominant-part.ts';
 

@@ -1,4 +1,4 @@
-import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
+import { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { Violation } from '../trial.ts';
 import { type DrawnLoops, drawLoops, withoutFaultyPeers } from './draw-loops.ts';

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { ReplayedSidecar } from '../../../benchmarks/sidecar-replay.ts';
 import { poolThreadsFor, startSidecarPool } from '../../../loop/process/sidecar-pool.ts';
 import { digestJob } from '../../../peer/accumulator/region.ts';
-import { addJob } from '../../../peer/accumulator/update-adder.ts';
+import { addJob } from '../../../peer/accumulator/vectors/update-adder.ts';
 import { inlinePool } from '../../../src/kernels/job-pool.ts';
 import { startThreadPool } from '../../../src/system/thread-pool.ts';
 

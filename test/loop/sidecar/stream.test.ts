@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
-import { createChunk, entriesIn } from '../../../peer/sync/loop-weights.ts';
-import { BLOCK_POSITIONS, STRIP_POSITIONS, UpdateQueue } from '../../../peer/sync/update-queue.ts';
+import { BLOCK_POSITIONS, STRIP_POSITIONS, UpdateQueue } from '../../../peer/accumulator/update-queue.ts';
+import { createChunk, entriesIn } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
@@ -222,8 +222,8 @@ scenario('updates that are on their way to an accelerator do not count as steps'
   const upload = sync.rule.upload.bind(sync.rule);
   let largestStep = 0;
   sync.rule.upload = (values, offset) => {
-    const before = weights.handedOut(offset, values.length);
-    largestStep = Math.max(largestStep, ...values.map((value, k) => Math.abs(value - before[k]!)));
+    const change = weights.changeTo(values, offset);
+    largestStep = Math.max(largestStep, ...values.map((_, k) => Math.abs(change.at(k))));
     return upload(values, offset);
   };
   await Promise.all([idle!.train(30, () => {}), busy!.train(30)]);

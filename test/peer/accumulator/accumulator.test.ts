@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
+import { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
 import type { UpdateCodec } from '../../../src/codecs/update-codec.ts';
 import { updateCodecs } from '../../../src/codecs/update-codecs.ts';
 import { partitionRange } from '../../../src/sum/delta.ts';

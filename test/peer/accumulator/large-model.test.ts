@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { modelLayoutOf } from '../../../loop/sidecar/model-layout.ts';
 import { sidecarConfigOf } from '../../../loop/sidecar/sidecar-config.ts';
-import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
-import { UpdateEncoder } from '../../../peer/sync/update-encoder.ts';
-import { UpdateQueue } from '../../../peer/sync/update-queue.ts';
+import { UpdateQueue } from '../../../peer/accumulator/update-queue.ts';
+import { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
+import { UpdateEncoder } from '../../../peer/accumulator/vectors/update-encoder.ts';
 import { decodeUpdate } from '../../../protocols/updates/frame.ts';
 import { inlinePool } from '../../../src/kernels/job-pool.ts';
 import { addInUnits, partitionRange } from '../../../src/sum/delta.ts';

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { mass, ResidualAge } from '../../../peer/accumulator/residual-age.ts';
+import { ResidualAge } from '../../../peer/accumulator/residual-age.ts';
+import { mass } from '../../../peer/accumulator/vectors/residual-survey.ts';
 
 /** The times of a round that took ten milliseconds. */
 const at = (nowMs: number) => ({ beganMs: nowMs - 10, nowMs });

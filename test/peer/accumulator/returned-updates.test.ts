@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
-import { ReturnedUpdates, shrink } from '../../../peer/accumulator/returned-updates.ts';
+import { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
+import { ReturnedUpdates, shrink } from '../../../peer/accumulator/vectors/returned-updates.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
 
 const unit = 2 ** -4;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
+import { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
 import { type LookaheadConditions, residualFactor } from '../../../peer/strategies/lookahead.ts';
 import { PlainRule } from '../../../peer/strategies/plain-rule.ts';
 

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { effectivePeers } from '../../../peer/sync/loop-fairness.ts';
+import { effectivePeers } from '../../../peer/sync/fairness.ts';
 import { LearningRule } from '../../../peer/sync/rule/learning-rule.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 

@@ -61,7 +61,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 4,
     changes: [
       {
-        path: 'peer/accumulator/accumulator-snapshots.ts',
+        path: 'peer/accumulator/vectors/accumulator-snapshots.ts',
         sound: "yield* readFloats('residual', residual, [accumulator.residual]);",
         broken: '',
       },
@@ -121,7 +121,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 1,
     changes: [
       {
-        path: 'peer/accumulator/accumulator.ts',
+        path: 'peer/accumulator/vectors/accumulator.ts',
         sound: 'addInUnits(this.residual, delta, -this.unit);',
         broken: 'for (const k of delta.values.keys()) this.residual[delta.positions?.[k] ?? delta.offset + k] = 0;',
       },
@@ -133,7 +133,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     firstSeed: 34,
     changes: [
       {
-        path: 'peer/accumulator/accumulator.ts',
+        path: 'peer/accumulator/vectors/accumulator.ts',
         sound: 'for (const delta of deltas) addInUnits(this.residual, delta, this.unit);',
         broken: 'for (const delta of deltas) addInUnits(this.residual, delta, 2 * this.unit);',
       },
@@ -143,7 +143,9 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'updates of a former process that come back and act as if they were new',
     foundBy: 'ledger',
     firstSeed: 26,
-    changes: [{ path: 'peer/accumulator/returned-updates.ts', sound: 'shrink(residual, delta, unit);', broken: '' }],
+    changes: [
+      { path: 'peer/accumulator/vectors/returned-updates.ts', sound: 'shrink(residual, delta, unit);', broken: '' },
+    ],
   },
   {
     name: 'a log that outgrows its budget',

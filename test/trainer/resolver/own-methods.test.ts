@@ -1,8 +1,8 @@
 import { buffer } from 'node:stream/consumers';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Accumulator } from '../../../peer/accumulator/accumulator.ts';
-import { ResidualSelector } from '../../../peer/accumulator/residual-selector.ts';
+import { Accumulator } from '../../../peer/accumulator/vectors/accumulator.ts';
+import { ResidualSelector } from '../../../peer/accumulator/vectors/residual-selector.ts';
 import { loadStrategy } from '../../../peer/strategies/registry.ts';
 import type { PinnedStrategy } from '../../../peer/strategies/strategy.ts';
 import { topK } from '../../../src/codecs/top-k.ts';

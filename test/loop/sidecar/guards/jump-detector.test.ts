@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { JumpDetector } from '../../../../loop/sidecar/guards/jump-detector.ts';
+import { ChunkChange } from '../../../../peer/accumulator/vectors/chunk-change.ts';
 import { concatenate } from '../../../../src/sum/tensor-layout.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 
@@ -12,7 +13,7 @@ function randomWalk() {
   return (steps: number, { isLast = false, edit = 0 } = {}) => {
     const after = Float32Array.from({ length: SIZE }, () => edit + Math.sqrt(steps) * random.normal());
     if (isLast) detector.beginLast();
-    const jumps = detector.jumpsIn(new Float32Array(SIZE), after, 0, steps);
+    const jumps = detector.jumpsIn(new ChunkChange(new Float32Array(SIZE), after, 0), steps);
     return detector.endSync() || jumps.length > 0;
   };
 }
@@ -44,7 +45,7 @@ test('the second change shows that the first was a jump', () => {
 test.each([8, 32, 512])('a linear warm-up with momentum is no jump in a second sync of %i steps', (steps) => {
   const detector = new JumpDetector(concatenate([{ name: 'weight', shape: [1] }]));
   const jumpsOf = (count: number, change: number) =>
-    detector.jumpsIn(Float32Array.of(0), Float32Array.of(change), 0, count);
+    detector.jumpsIn(new ChunkChange(Float32Array.of(0), Float32Array.of(change), 0), count);
   jumpsOf(1, warmUpChange(0, 1));
   detector.endSync();
   expect(jumpsOf(steps, warmUpChange(1, 1 + steps))).toEqual([]);
@@ -54,7 +55,7 @@ test.each([2, 4, 8])('a warm-up is no jump in a partition that its second pass h
   const detector = new JumpDetector(concatenate(['stem', 'body'].map((name) => ({ name, shape: [1] }))));
   const jumpsOf = (offset: number, from: number, to: number) => {
     const change = (offset === 0 ? 1 : 0.01) * warmUpChange(from, to);
-    return detector.jumpsIn(Float32Array.of(0), Float32Array.of(change), offset, to - from);
+    return detector.jumpsIn(new ChunkChange(Float32Array.of(0), Float32Array.of(change), offset), to - from);
   };
   const passOf = (...jumps: object[][]) => ({ jumps: jumps.flat(), wasJump: detector.endSync() });
   const passes = [
@@ -68,7 +69,7 @@ test.each([2, 4, 8])('a warm-up is no jump in a partition that its second pass h
 test('the large steps of a head that the first pass has missed are no jump, but a later edit of it is', () => {
   const detector = new JumpDetector(concatenate(['body', 'head'].map((name) => ({ name, shape: [1] }))));
   const jumpsOf = (offset: number, change: number) =>
-    detector.jumpsIn(Float32Array.of(0), Float32Array.of(change), offset, 8);
+    detector.jumpsIn(new ChunkChange(Float32Array.of(0), Float32Array.of(change), offset), 8);
   jumpsOf(0, 1);
   detector.endSync();
   expect([jumpsOf(1, 50), detector.endSync(), jumpsOf(1, 50)]).toEqual([[], false, []]);
@@ -81,7 +82,10 @@ test.each([
 ])('if a run ends within its second pass, %s', (_, changeIn, edit, count) => {
   const detector = new JumpDetector(concatenate([{ name: 'weight', shape: [2] }]));
   const jumpsOf = (offset: number, from: number, to: number, more = 0) =>
-    detector.jumpsIn(Float32Array.of(0), Float32Array.of(changeIn(from, to) + more), offset, to - from);
+    detector.jumpsIn(
+      new ChunkChange(Float32Array.of(0), Float32Array.of(changeIn(from, to) + more), offset),
+      to - from,
+    );
   for (const offset of [0, 1]) jumpsOf(offset, 0, 1);
   detector.endSync();
   jumpsOf(0, 1, 20);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { Accumulator } from '../../../../peer/accumulator/accumulator.ts';
 import { MAX_WATCHED, PoisoningDetector } from '../../../../peer/accumulator/guards/poisoning-detector.ts';
+import { Accumulator } from '../../../../peer/accumulator/vectors/accumulator.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import type { Minibatch } from '../../../../trainer/data/dataset.ts';
 import { trialsFrom } from '../../../../trainer/learner/loss-probe.ts';

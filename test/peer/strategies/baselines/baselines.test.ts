@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Accumulator } from '../../../../peer/accumulator/accumulator.ts';
-import { ResidualSelector } from '../../../../peer/accumulator/residual-selector.ts';
+import { Accumulator } from '../../../../peer/accumulator/vectors/accumulator.ts';
+import { ResidualSelector } from '../../../../peer/accumulator/vectors/residual-selector.ts';
 import { PlainRule } from '../../../../peer/strategies/plain-rule.ts';
 import { strategyNamed } from '../../../../peer/strategies/registry.ts';
 import { partitionRange } from '../../../../src/sum/delta.ts';

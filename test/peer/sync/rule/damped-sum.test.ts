@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { addDamped } from '../../../../peer/sync/rule/accumulate-job.ts';
 import { blocksOf, matrixViewOf } from '../../../../peer/sync/rule/blocks.ts';
 import { DampedSum } from '../../../../peer/sync/rule/damped-sum.ts';
 import { dominantPart, pooledLength } from '../../../../peer/sync/rule/dominant-part.ts';
@@ -6,7 +7,7 @@ import { matrixOf } from '../../../../src/kernels/matrices.ts';
 import { withWorkspace } from '../../../../src/kernels/workspace.ts';
 import { seededRandom } from '../../../../src/support/random.ts';
 import { LoopWorld } from '../../../support/loop-world.ts';
-import { differenceOf, dot, layerOf, multipleOf } from './layer.ts';
+import { differenceOf, dot, layerOf, multipleOf, vectorsOf } from './layer.ts';
 
 const SIDE = 96;
 const SIZE = SIDE ** 2;
@@ -288,10 +289,12 @@ describe('a rare row of a table', () => {
         const residual = new Float32Array(tensor.size);
         const difference = differenceOf(residual.slice().fill(1, 0, 2 * columns), columns);
         difference.cosines.fill(cosine);
-        rule.accumulate(
-          { ...block, ...difference, residual, isEdit },
-          { ...swarm, ...steady, members, effectivePeers: members },
-        );
+        addDamped(rule, { ...block, ...difference, isEdit }, vectorsOf(residual), {
+          ...swarm,
+          ...steady,
+          members,
+          effectivePeers: members,
+        });
         return { shared: residual[0]!, private: residual[columns]! };
       });
     sync();

@@ -1,10 +1,12 @@
-import { compress, type TensorCompression } from '../../src/compression/named/compress.ts';
-import { addScaled, roundTo, toCorrection } from '../../src/kernels/elementwise.ts';
-import type { Job } from '../../src/kernels/job-pool.ts';
-import { releasePages } from '../../src/kernels/mapped-memory.ts';
-import { nextWeights, type WeightParts } from '../../src/kernels/vectors.ts';
-import { chunksOf } from '../../src/sum/delta.ts';
-import type { SyncedTensor } from './synced-tensor.ts';
+import { compress, type TensorCompression } from '../../../src/compression/named/compress.ts';
+import { addScaled, roundTo, toCorrection } from '../../../src/kernels/elementwise.ts';
+import { type HalfPrecision, toHalves } from '../../../src/kernels/halves.ts';
+import type { Job } from '../../../src/kernels/job-pool.ts';
+import { releasePages } from '../../../src/kernels/mapped-memory.ts';
+import { dropPrunedSteps } from '../../../src/kernels/masks.ts';
+import { nextWeights, type WeightParts } from '../../../src/kernels/vectors.ts';
+import { chunksOf, type Range } from '../../../src/sum/delta.ts';
+import type { SyncedTensor } from '../synced-tensor.ts';
 
 /** This many weights stay in the cache from one kernel to the next. */
 const STRIP = 2 ** 16;
@@ -59,3 +61,19 @@ export function deliver({ weights, precision, destination, compression }: Finish
     else destination?.values.set(strip, low);
   }
 }
+
+/** A range of weights, and its place in a buffer of 16-bit values. */
+export type HalfPart = Range & { readonly halves: Uint16Array; readonly precision: HalfPrecision };
+export type HalfConversion = Omit<HalfPart, keyof Range> & { readonly floats: Float32Array };
+
+export const narrowJob: Job<HalfConversion, void> = {
+  name: 'narrow',
+  run: ({ halves, floats, precision }) => toHalves(halves, floats, precision),
+};
+
+type PrunedSteps = Record<'into' | 'after' | 'before', Float32Array> & { readonly mask: Uint8Array | null };
+
+export const prunedStepsJob: Job<PrunedSteps, void> = {
+  name: 'prunedSteps',
+  run: ({ into, after, before, mask }) => (mask ? dropPrunedSteps(into, after, before, mask) : into.set(after)),
+};

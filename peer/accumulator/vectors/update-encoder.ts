@@ -1,25 +1,25 @@
-import { deadZoneCodec } from '../../src/codecs/dead-zone.ts';
-import { encodeWithDeadZone } from '../../src/codecs/dead-zone-encoder.ts';
-import { denseInt32Codec } from '../../src/codecs/dense.ts';
+import { deadZoneCodec } from '../../../src/codecs/dead-zone.ts';
+import { encodeWithDeadZone } from '../../../src/codecs/dead-zone-encoder.ts';
+import { denseInt32Codec } from '../../../src/codecs/dense.ts';
 import {
   type CodedUpdate,
   encodeAtRate,
   encodeDensely,
   MAX_SPARSE_RATE,
   MIN_DENSE_RATE,
-} from '../../src/codecs/rate-encoder.ts';
-import { inModel, narrowed, type SliceContext, sliceContextOf } from '../../src/codecs/slices.ts';
-import type { CodecContext } from '../../src/codecs/update-codec.ts';
-import type { SwarmConfig } from '../../src/config/swarm-config.ts';
-import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
-import { type Delta, partitionRange, type Range } from '../../src/sum/delta.ts';
-import type { Random } from '../../src/support/random.ts';
-import type { Clock } from '../../src/system/clock.ts';
-import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
-import type { ResidualAge } from '../accumulator/residual-age.ts';
-import { ResidualSelector } from '../accumulator/residual-selector.ts';
-import { type CodedDelta, clipUpdate, type EncodedUpdate, type UpdatePart } from '../accumulator/update-frames.ts';
-import { isClipped, requireRoom } from '../accumulator/weight-range.ts';
+} from '../../../src/codecs/rate-encoder.ts';
+import { inModel, narrowed, type SliceContext, sliceContextOf } from '../../../src/codecs/slices.ts';
+import type { CodecContext } from '../../../src/codecs/update-codec.ts';
+import type { SwarmConfig } from '../../../src/config/swarm-config.ts';
+import type { Job, JobPool } from '../../../src/kernels/job-pool.ts';
+import { type Delta, partitionRange, type Range } from '../../../src/sum/delta.ts';
+import type { Random } from '../../../src/support/random.ts';
+import type { Clock } from '../../../src/system/clock.ts';
+import type { AccumulatorHost } from '../accumulator-host.ts';
+import type { ResidualAge } from '../residual-age.ts';
+import { type CodedDelta, clipUpdate, type EncodedUpdate, type UpdatePart } from '../update-frames.ts';
+import { ResidualSelector } from './residual-selector.ts';
+import { isClipped, requireRoom } from './weight-range.ts';
 
 export const encodeJob: Job<{ residual: Float32Array; rate: number; context: CodecContext }, CodedUpdate> = {
   name: 'encode',

@@ -2,7 +2,7 @@ import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
 import { findNonzero, shiftEntries } from '../../src/kernels/vectors.ts';
 import { chunksOf, intersects, type Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
-import type { LeasedDelta } from '../accumulator/delta-memory.ts';
+import type { LeasedDelta } from './delta-memory.ts';
 
 /** The queue holds up to `max(MIN_CAPACITY, MAX_SHARE * parameters)` entries, of 8 bytes each. */
 const MAX_SHARE = 1 / 8;

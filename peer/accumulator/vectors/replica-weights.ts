@@ -1,23 +1,38 @@
-import type { CompressionPlan } from '../../src/compression/named/plan.ts';
-import type { WeightTerms } from '../../src/compression/named/refresh-jobs.ts';
-import { ReplicaCompressor } from '../../src/compression/named/replica-compressor.ts';
-import { magnitudeRange } from '../../src/kernels/dead-zone.ts';
-import { addScaled, sharedWeights } from '../../src/kernels/elementwise.ts';
-import { allocateFloats, type JobPool } from '../../src/kernels/job-pool.ts';
-import type { RowScaling } from '../../src/kernels/vectors.ts';
-import { adviseHugePages } from '../../src/kernels/workspace.ts';
-import { chunksOf, type Range } from '../../src/sum/delta.ts';
-import { SLICE_SIZE, type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
-import { asBytes } from '../../src/support/bytes.ts';
-import { MurmurError } from '../../src/support/errors.ts';
-import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import type { Accumulator } from '../accumulator/accumulator.ts';
-import type { Region } from '../accumulator/region.ts';
+import type { CompressionPlan } from '../../../src/compression/named/plan.ts';
+import type { WeightTerms } from '../../../src/compression/named/refresh-jobs.ts';
+import { ReplicaCompressor } from '../../../src/compression/named/replica-compressor.ts';
+import { magnitudeRange } from '../../../src/kernels/dead-zone.ts';
+import { addScaled, sharedWeights } from '../../../src/kernels/elementwise.ts';
+import { allocateFloats, type JobPool } from '../../../src/kernels/job-pool.ts';
+import type { RowScaling } from '../../../src/kernels/vectors.ts';
+import { adviseHugePages, sliceOf } from '../../../src/kernels/workspace.ts';
+import { chunksOf, type Range } from '../../../src/sum/delta.ts';
+import {
+  type Placed,
+  SLICE_SIZE,
+  type TensorLayout,
+  tensorIndexAt,
+  tensorSlices,
+} from '../../../src/sum/tensor-layout.ts';
+import { asBytes } from '../../../src/support/bytes.ts';
+import { MurmurError } from '../../../src/support/errors.ts';
+import type { SlicedTask } from '../../../src/support/sliced-task.ts';
+import type { Region } from '../region.ts';
+import type { SyncedTensor } from '../synced-tensor.ts';
+import { type EntrySums, UpdateQueue } from '../update-queue.ts';
+import type { Accumulator } from './accumulator.ts';
+import type { VectorViews } from './block-vectors.ts';
+import { ChunkChange } from './chunk-change.ts';
 import { type Collected, collectEntries, type SparsePiece } from './collect-entries.ts';
-import { type Destination, deliver, type Finishing, handOutJob } from './hand-out.ts';
-import type { ReplicaPhase } from './replica-schedule.ts';
-import type { SyncedTensor } from './synced-tensor.ts';
-import { type EntrySums, UpdateQueue } from './update-queue.ts';
+import {
+  type Destination,
+  deliver,
+  type Finishing,
+  type HalfPart,
+  handOutJob,
+  narrowJob,
+  prunedStepsJob,
+} from './hand-out.ts';
 
 /** The maximum number of values in a chunk. The main thread processes one chunk at a time. */
 export const CHUNK_VALUES = 2 ** 18;
@@ -39,9 +54,11 @@ export function createChunk(values = CHUNK_VALUES): Float32Array {
 export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
 
 /** The most weights that one job computes for the loop. */
-const JOB_VALUES = 2 ** 20;
+export const JOB_VALUES = 2 ** 20;
 
-export interface LoopWeightsComponents {
+type Part = Range & { readonly tensor: Placed<SyncedTensor> };
+
+export interface ReplicaWeightsComponents {
   readonly accumulator: Accumulator;
   readonly pool: JobPool;
   /**
@@ -51,7 +68,7 @@ export interface LoopWeightsComponents {
   readonly start: (() => Region) | null;
 }
 
-/** The terms that the learning rule contributes to the loop's next weights. See the formula at `LoopWeights`. */
+/** The terms that the learning rule contributes to the loop's next weights. See the formula at `ReplicaWeights`. */
 export interface HandOutTerms {
   readonly lookaheadAt: (position: number) => RowScaling;
   /** Whether the current sync skips some rows of the tensor at a position. */
@@ -72,11 +89,11 @@ export interface HandOutTerms {
  *
  * The shared sum, the residual and the handed-out weights take 12 bytes per parameter. `start` stays in a file.
  */
-export class LoopWeights {
+export class ReplicaWeights {
   readonly pool: JobPool;
   readonly #start: (() => Region) | null;
   readonly #layout: TensorLayout<SyncedTensor>;
-  readonly #accumulator: Accumulator;
+  readonly accumulator: Accumulator;
   /**
    * The weights that the loop was last given. They are rounded to the loop's precision, so that rounding is never
    * mistaken for a training step.
@@ -88,12 +105,16 @@ export class LoopWeights {
   /** Null unless this peer compresses its replica. */
   readonly compressor: ReplicaCompressor | null;
   /** The current phase of the `ReplicaSchedule`, if this peer compresses its replica. */
-  phase: ReplicaPhase & { readonly isPrivate: boolean } = { isMixed: false, isDense: false, isPrivate: false };
+  phase: Readonly<Record<'isMixed' | 'isDense' | 'isPrivate', boolean>> = {
+    isMixed: false,
+    isDense: false,
+    isPrivate: false,
+  };
   /** Whether the loop ends with the weights that it has uploaded last. */
   keepsLast = false;
 
   constructor(
-    { accumulator, pool, start }: LoopWeightsComponents,
+    { accumulator, pool, start }: ReplicaWeightsComponents,
     layout: TensorLayout<SyncedTensor>,
     plan: CompressionPlan | null,
   ) {
@@ -102,7 +123,7 @@ export class LoopWeights {
     this.#start = start;
     this.#startChunk = createChunk(layout.size);
     this.#layout = layout;
-    this.#accumulator = accumulator;
+    this.accumulator = accumulator;
     this.queue = new UpdateQueue(layout.size);
     this.#handedOut = allocateFloats(pool, layout.size);
     adviseHugePages(this.#handedOut);
@@ -112,17 +133,26 @@ export class LoopWeights {
       for (const vector of [accumulator.residual, accumulator.sum.values]) vector.fill(0);
   }
 
-  get unit(): number {
-    return this.#accumulator.unit;
+  /** Returns what a job of the learning rule needs for a range. See `BlockVectors`. */
+  viewsOf(range: Range): VectorViews {
+    return { handedOut: this.#handedOutIn(range), residual: this.#residualIn(range) };
   }
 
-  residual({ low, high }: Range): Float32Array {
-    return this.#accumulator.residual.subarray(low, high);
+  /** Returns the change from the handed-out weights to a chunk of the loop's weights. */
+  changeTo(weights: Float32Array, offset: number): ChunkChange {
+    return new ChunkChange(this.#handedOut.subarray(offset, offset + weights.length), weights, offset);
   }
 
-  scaleResidual(factor: number): void {
-    const { residual } = this.#accumulator;
-    addScaled(residual, residual, factor - 1);
+  /** Copies a chunk of the loop's weights to memory of the pool, but without the steps of those that were pruned. */
+  copyWithoutPrunedSteps(weights: Float32Array, offset: number, into: Float32Array): SlicedTask {
+    return this.pool.forEach(this.#partsOf({ low: offset, high: offset + weights.length }), prunedStepsJob, {
+      prepare: ({ tensor, low, high }) => ({
+        into: into.subarray(low - offset, high - offset),
+        after: weights.subarray(low - offset, high - offset),
+        before: this.#handedOutIn({ low, high }),
+        mask: this.compressor?.compressionOf(tensor.name).mask?.subarray(low - tensor.offset) ?? null,
+      }),
+    });
   }
 
   /**
@@ -131,7 +161,7 @@ export class LoopWeights {
    * sync, where `residual = shareAt(position) * change`.
    */
   limitByQueued(range: Range, shareAt: (position: number) => number): void {
-    const { residual, unit } = this.#accumulator;
+    const { residual, unit } = this.accumulator;
     this.queue.drain(range, (position, queued) => {
       const own = Math.abs(residual[position]!);
       const sign = Math.sign(residual[position]!);
@@ -141,7 +171,7 @@ export class LoopWeights {
 
   /** Clamps the residual so that publishing it cannot move the shared weights past the loop's final weights. */
   limitByLast({ low, high }: Range): void {
-    const { residual } = this.#accumulator;
+    const { residual } = this.accumulator;
     for (let offset = low; offset < high; offset += CHUNK_VALUES) {
       const shared = this.shared(offset, Math.min(CHUNK_VALUES, high - offset));
       for (let k = 0, at = offset; k < shared.length; k++, at++) {
@@ -153,14 +183,14 @@ export class LoopWeights {
 
   /** Moves queued updates in `ranges` to `into`, as many as fit, for the loop to add to its weights. */
   collect(into: EntrySums, ranges: readonly Range[]): SlicedTask<Collected> {
-    const { queue, compressor, unit } = this;
+    const { queue, compressor } = this;
     const targetOf = (tensor: number) => {
       const { name, offset, size, precision } = this.#layout.tensors[tensor]!;
       return {
         offset,
         precision,
-        unit,
-        handedOut: this.handedOut(offset, size),
+        unit: this.accumulator.unit,
+        handedOut: this.#handedOut.subarray(offset, offset + size),
         mask: compressor?.compressionOf(name).mask ?? null,
       };
     };
@@ -184,7 +214,7 @@ export class LoopWeights {
 
   /** Sets the residual to `fraction * (the loop's final weights - the shared weights)`. */
   moveTowardLast({ low, high }: Range, fraction: number): void {
-    const { residual } = this.#accumulator;
+    const { residual } = this.accumulator;
     for (let offset = low; offset < high; offset += CHUNK_VALUES) {
       const shared = this.shared(offset, Math.min(CHUNK_VALUES, high - offset));
       for (let k = 0; k < shared.length; k++)
@@ -192,21 +222,39 @@ export class LoopWeights {
     }
   }
 
-  /** Returns a view of the weights that the loop was last given. */
-  handedOut(offset: number, count: number): Float32Array {
-    return this.#handedOut.subarray(offset, offset + count);
+  /** Copies a chunk of the weights that the loop was last given. */
+  readHandedOut(into: Float32Array, offset: number): Float32Array {
+    into.set(this.#handedOut.subarray(offset, offset + into.length));
+    return into;
   }
 
-  /** Computes the weights to train on next, which `handedOut` then returns. */
+  /** Like `readHandedOut`, but in 16 bits, for parts whose ranges count from `offset`. */
+  readHalves(parts: readonly HalfPart[], offset: number, onRead: (halves: Uint16Array) => void): SlicedTask {
+    return this.pool.forEach(parts, narrowJob, {
+      prepare: ({ low, high, halves, precision }) => ({
+        halves,
+        floats: sliceOf(this.#handedOut, offset + low, offset + high),
+        precision,
+      }),
+      conclude: (_, { halves }) => onRead(halves),
+    });
+  }
+
+  /** Records a chunk of weights that the loop has loaded, so that they do not count as its change. */
+  replaceHandedOut(weights: Float32Array, offset: number): void {
+    this.#handedOut.set(weights, offset);
+  }
+
+  /** Computes the weights to train on next. */
   handOut(
     range: Range,
     { lookaheadAt, isSparseAt, shiftOf }: HandOutTerms,
     destination: Destination | null,
   ): SlicedTask {
-    const { sum, unit } = this.#accumulator;
-    return this.pool.forEach(this.#partsOf(range, destination), handOutJob, {
-      prepare: ({ part, finishing }) => ({
-        ...finishing(),
+    const { sum, unit } = this.accumulator;
+    return this.pool.forEach(this.#partsOf(range), handOutJob, {
+      prepare: (part) => ({
+        ...this.#finishingOf(part, destination, range.low),
         start:
           this.#mappedBase(part) ??
           this.#readBase(
@@ -215,12 +263,12 @@ export class LoopWeights {
           ),
         keepsPages: isSparseAt(part.low),
         sum: sum.values.subarray(part.low, part.high),
-        residual: this.residual(part),
+        residual: this.#residualIn(part),
         lookahead: lookaheadAt(part.low),
         shift: shiftOf(part),
         unit,
       }),
-      conclude: (_, { part }) => {
+      conclude: (_, part) => {
         if (isSparseAt(part.low)) {
           const { skipped, columns, first } = lookaheadAt(part.low);
           this.queue.zero(part, (position) => skipped[Math.floor((first + position - part.low) / columns)] === 0);
@@ -232,15 +280,15 @@ export class LoopWeights {
   /** Like `handOut`, but gives the loop the initial weights. */
   handOutStart(range: Range, destination: Destination | null): void {
     this.queue.drop(range);
-    for (const { part, finishing } of this.#partsOf(range, destination)) {
+    for (const part of this.#partsOf(range)) {
       this.#readStart(part.low, this.#handedOutIn(part));
-      deliver(finishing());
+      deliver(this.#finishingOf(part, destination, range.low));
     }
   }
 
   /** Returns the shared weights, which are the same bits on all peers that have applied the same updates. */
   shared(offset: number, count: number): Float32Array {
-    const { sum, unit } = this.#accumulator;
+    const { sum, unit } = this.accumulator;
     const weights = this.#readBase(offset, this.#startChunk.subarray(0, count));
     sharedWeights(weights, sum.values.subarray(offset, offset + count), unit);
     return weights;
@@ -251,9 +299,9 @@ export class LoopWeights {
    * this peer compresses its replica.
    */
   final(offset: number, count: number): Float32Array {
-    if (this.keepsLast) return this.handedOut(offset, count);
+    if (this.keepsLast) return this.readHandedOut(this.#startChunk.subarray(0, count), offset);
     const weights = this.shared(offset, count);
-    if (this.phase.isPrivate) addScaled(weights, this.residual({ low: offset, high: offset + count }), 1);
+    if (this.phase.isPrivate) addScaled(weights, this.#residualIn({ low: offset, high: offset + count }), 1);
     this.compressor?.compress(weights, offset);
     return weights;
   }
@@ -273,7 +321,7 @@ export class LoopWeights {
    * The residual is cleared because a checkpoint with a non-finite residual could not be resumed.
    */
   reject(weights: Float32Array, offset: number): never {
-    this.#accumulator.discardResidual();
+    this.accumulator.discardResidual();
     requireFiniteWeights(this.#layout, weights, offset);
     throw diverged(
       this.#layout,
@@ -284,12 +332,12 @@ export class LoopWeights {
 
   /** Returns the shared weights, plus the residual if this peer is fine-tuning without publishing. */
   #termsOf(range: Range): WeightTerms {
-    const { sum, unit } = this.#accumulator;
+    const { sum, unit } = this.accumulator;
     return {
       start: this.#mappedBase(range) ?? this.#readBase(range.low, new Float32Array(range.high - range.low)),
       sum: sum.values.subarray(range.low, range.high),
       unit,
-      residual: this.phase.isPrivate ? this.residual(range) : null,
+      residual: this.phase.isPrivate ? this.#residualIn(range) : null,
     };
   }
 
@@ -297,31 +345,31 @@ export class LoopWeights {
     return this.#handedOut.subarray(low, high);
   }
 
-  /** Splits a range into parts, one per job. A refresh may change a part's compression until its job begins. */
-  #partsOf(range: Range, whole: Destination | null): { part: Range; finishing: () => Finishing }[] {
+  #residualIn({ low, high }: Range): Float32Array {
+    return this.accumulator.residual.subarray(low, high);
+  }
+
+  /** Splits a range into parts, one per job. */
+  #partsOf(range: Range): Part[] {
     return [...tensorSlices(this.#layout, range)].flatMap(({ tensor, ...slice }) =>
-      chunksOf(slice, JOB_VALUES).map((part) => {
-        const destination = whole && {
-          ...whole,
-          values: whole.values.subarray(part.low - range.low, part.high - range.low),
-        };
-        const finishing = (): Finishing => ({
-          weights: this.#handedOutIn(part),
-          precision: tensor.precision,
-          destination,
-          compression:
-            this.compressor === null || this.phase.isDense
-              ? null
-              : { ...this.compressor.compressionOf(tensor.name), first: part.low - tensor.offset },
-        });
-        return { part, finishing };
-      }),
+      chunksOf(slice, JOB_VALUES).map((part) => ({ tensor, ...part })),
     );
+  }
+
+  /** Call it when the part's job begins, because a refresh may change its compression. `whole` begins at `offset`. */
+  #finishingOf({ tensor, low, high }: Part, whole: Destination | null, offset: number): Finishing {
+    const compressor = this.phase.isDense ? null : this.compressor;
+    return {
+      weights: this.#handedOutIn({ low, high }),
+      precision: tensor.precision,
+      destination: whole && { ...whole, values: whole.values.subarray(low - offset, high - offset) },
+      compression: compressor && { ...compressor.compressionOf(tensor.name), first: low - tensor.offset },
+    };
   }
 
   /** Like `#readBase`, but returns a view of the memory-mapped file, or null if a copy is needed. */
   #mappedBase({ low, high }: Range): Float32Array | null {
-    if (this.#accumulator.sum.carries?.size) return null;
+    if (this.accumulator.sum.carries?.size) return null;
     const bytes = this.#start?.().content.mapped?.(
       Float32Array.BYTES_PER_ELEMENT * low,
       Float32Array.BYTES_PER_ELEMENT * high,
@@ -335,7 +383,7 @@ export class LoopWeights {
    */
   #readBase(offset: number, chunk: Float32Array): Float32Array {
     this.#readStart(offset, chunk);
-    this.#accumulator.sum.carries?.addTo(chunk, offset, this.#accumulator.unit);
+    this.accumulator.sum.carries?.addTo(chunk, offset, this.accumulator.unit);
     return chunk;
   }
 
@@ -344,15 +392,6 @@ export class LoopWeights {
     this.#start().content.readInto(asBytes(chunk), Float32Array.BYTES_PER_ELEMENT * offset);
     return chunk;
   }
-}
-
-/** Whether two arrays are bitwise equal. Stops at the first difference. */
-export function isSame(chunk: Float32Array, other: Float32Array): boolean {
-  return Buffer.compare(asBytes(chunk), asBytes(other)) === 0;
-}
-
-export function isZero(chunk: Float32Array): boolean {
-  return chunk[0] === 0 && isSame(chunk.subarray(1), chunk.subarray(0, -1));
 }
 
 /** Returns views of the indices and the values in a chunk of received entries. */

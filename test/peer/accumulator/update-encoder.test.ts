@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ReplayedSidecar } from '../../../benchmarks/sidecar-replay.ts';
-import { UpdateEncoder } from '../../../peer/sync/update-encoder.ts';
+import { UpdateEncoder } from '../../../peer/accumulator/vectors/update-encoder.ts';
 import { inlinePool } from '../../../src/kernels/job-pool.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { systemClock } from '../../../src/system/system-clock.ts';

@@ -1,10 +1,13 @@
-import { addScaled, writeFloats } from '../../src/kernels/elementwise.ts';
-import { allocateFloats, inlinePool, type JobPool } from '../../src/kernels/job-pool.ts';
-import { adviseHugePages } from '../../src/kernels/workspace.ts';
-import { addInUnits, type Delta } from '../../src/sum/delta.ts';
-import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import { type AddedDelta, ReplicatedSum, type SumSnapshot, type Update } from '../../src/sum/replicated-sum.ts';
-import type { UpdateOrder } from '../../src/sum/version-vector.ts';
+import type { CodedUpdate } from '../../../src/codecs/rate-encoder.ts';
+import type { CodecContext, UpdateCodec } from '../../../src/codecs/update-codec.ts';
+import { addScaled, writeFloats } from '../../../src/kernels/elementwise.ts';
+import { allocateFloats, inlinePool, type JobPool } from '../../../src/kernels/job-pool.ts';
+import { adviseHugePages } from '../../../src/kernels/workspace.ts';
+import { addInUnits, type Delta, type Range } from '../../../src/sum/delta.ts';
+import { fixedPointValues, isWithin, requireRange } from '../../../src/sum/fixed-point.ts';
+import { isOf, type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
+import { type AddedDelta, ReplicatedSum, type SumSnapshot, type Update } from '../../../src/sum/replicated-sum.ts';
+import type { UpdateOrder } from '../../../src/sum/version-vector.ts';
 import { ReturnedUpdates } from './returned-updates.ts';
 
 /** The part of an accumulator that a checkpoint saves. */
@@ -45,6 +48,7 @@ const NO_HISTORY = { restored: false, abandoned: [], returned: [] };
  */
 export class Accumulator {
   readonly sum: ReplicatedSum;
+  /** Only this folder may use it, or `sum.values`. */
   readonly residual: Float32Array;
   readonly unit: number;
   #origin: OriginKey;
@@ -140,6 +144,36 @@ export class Accumulator {
     addScaled(this.residual, change, factor);
   }
 
+  /** Adds a multiple of an update to the residual. */
+  accumulateUpdate(delta: Delta, factor: number): void {
+    addInUnits(this.residual, delta, factor * this.unit);
+  }
+
+  scaleResidual(factor: number, range?: Range): void {
+    const part = this.residual.subarray(range?.low, range?.high);
+    addScaled(part, part, factor - 1);
+  }
+
+  /** Zeroes the residual where a mask that begins at `offset` is zero. */
+  maskResidual(mask: Uint8Array, offset: number): void {
+    const part = this.residual.subarray(offset);
+    for (let i = 0; i < mask.length; i++) part[i]! *= mask[i]!;
+  }
+
+  copyResidual(range?: Range): Float32Array {
+    return this.residual.slice(range?.low, range?.high);
+  }
+
+  /** Returns the residual in fixed point. */
+  roundResidual(): Int32Array {
+    return fixedPointValues(this.residual, this.unit);
+  }
+
+  /** Encodes the given entries of the residual, or all in the range. The residual does not change. */
+  encode(codec: UpdateCodec, positions: Uint32Array | null, part: Omit<CodecContext, 'unit'>): CodedUpdate {
+    return { code: codec.id, ...codec.encode(this.residual, positions, { ...part, unit: this.unit }) };
+  }
+
   /**
    * Moves one of this peer's updates from the residual to the shared sum, and returns its sequence number. `delta`
    * holds the decoded values that receivers will add, so the quantization error stays in the residual.
@@ -156,8 +190,23 @@ export class Accumulator {
     return origin !== this.#origin && isOf(origin, this.#peer);
   }
 
-  /** Writes the shared weights to `into` as float32. */
-  readShared(into: Float32Array): void {
+  /** Writes `shared weights + lookahead * residual` to `into` as float32. */
+  readShared(into: Float32Array, lookahead = 0): void {
     writeFloats(into, this.sum.values, this.unit);
+    if (lookahead !== 0) addScaled(into, this.residual, lookahead);
+  }
+
+  copySum(into: Int32Array = new Int32Array(this.size)): SumSnapshot {
+    into.set(this.sum.values);
+    return { ...this.sum.snapshot(), values: into };
+  }
+
+  isSumWithin(bound: number): boolean {
+    return isWithin(this.sum.values, bound);
+  }
+
+  /** Throws TRAINING_DIVERGED if a weight is close to overflowing the fixed-point range. */
+  requireRange(): void {
+    requireRange(this.sum.values);
   }
 }

@@ -1,12 +1,19 @@
-import { roundTo } from '../../src/kernels/elementwise.ts';
-import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
-import { scaleAndAddEntries } from '../../src/kernels/scatter.ts';
-import { allocate, withWorkspace } from '../../src/kernels/workspace.ts';
-import type { Range } from '../../src/sum/delta.ts';
-import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../src/sum/tensor-layout.ts';
-import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import type { SyncedTensor } from './synced-tensor.ts';
-import { type EntrySums, partOf, releaseAll, type SparseUpdate, sumEntries, type UpdateQueue } from './update-queue.ts';
+import { roundTo } from '../../../src/kernels/elementwise.ts';
+import type { Job, JobPool } from '../../../src/kernels/job-pool.ts';
+import { scaleAndAddEntries } from '../../../src/kernels/scatter.ts';
+import { allocate, withWorkspace } from '../../../src/kernels/workspace.ts';
+import type { Range } from '../../../src/sum/delta.ts';
+import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
+import type { SlicedTask } from '../../../src/support/sliced-task.ts';
+import type { SyncedTensor } from '../synced-tensor.ts';
+import {
+  type EntrySums,
+  partOf,
+  releaseAll,
+  type SparseUpdate,
+  sumEntries,
+  type UpdateQueue,
+} from '../update-queue.ts';
 
 /** A tensor's queued entries are split into jobs of at least this many entries. The last job may have fewer. */
 const JOB_ENTRIES = 2 ** 16;

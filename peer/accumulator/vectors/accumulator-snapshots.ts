@@ -3,23 +3,23 @@ import {
   BlockSnapshotReader,
   encodeBlockSnapshot,
   type SnapshotContext,
-} from '../../protocols/snapshot/block-snapshot.ts';
-import { invalidSnapshot } from '../../protocols/snapshot/byte-planes.ts';
-import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
-import { chunksOf } from '../../src/sum/delta.ts';
+} from '../../../protocols/snapshot/block-snapshot.ts';
+import { invalidSnapshot } from '../../../protocols/snapshot/byte-planes.ts';
+import type { Job, JobPool } from '../../../src/kernels/job-pool.ts';
+import { chunksOf } from '../../../src/sum/delta.ts';
 import {
   addFingerprints,
   type Fingerprint,
   formatFingerprint,
   LinearHash,
   zeroFingerprint,
-} from '../../src/sum/fingerprint.ts';
-import type { OriginKey } from '../../src/sum/origin.ts';
-import { VersionVector } from '../../src/sum/version-vector.ts';
-import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import type { ByteStore } from '../../src/support/spool.ts';
-import { type Checkpoint, type CheckpointHead, readFloats } from '../checkpoint/checkpoint.ts';
-import { type CheckpointContent, encodeCheckpoint } from '../checkpoint/checkpoint-format.ts';
+} from '../../../src/sum/fingerprint.ts';
+import type { OriginKey } from '../../../src/sum/origin.ts';
+import { VersionVector } from '../../../src/sum/version-vector.ts';
+import type { SlicedTask } from '../../../src/support/sliced-task.ts';
+import type { ByteStore } from '../../../src/support/spool.ts';
+import { type Checkpoint, type CheckpointHead, readFloats } from '../../checkpoint/checkpoint.ts';
+import { type CheckpointContent, encodeCheckpoint } from '../../checkpoint/checkpoint-format.ts';
 import type { Accumulator } from './accumulator.ts';
 
 /** The number of entries that are hashed in one slice. */

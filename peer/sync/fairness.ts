@@ -42,24 +42,24 @@ export interface Ending {
   readonly isRunOver: boolean;
 }
 
-export interface LoopFairnessComponents {
+export interface FairnessComponents {
   readonly node: SwarmNode;
   readonly conflicts: ConflictBoard;
   readonly variates: ControlVariates | null;
 }
 
-export interface LoopFairnessInit {
+export interface FairnessInit {
   readonly config: SwarmConfig;
   /** This loop's batch size if the peers' batch sizes may differ. Otherwise null. */
   readonly batchSize: number | null;
 }
 
 /** Weights a loop's steps by the peers' speeds and batch sizes, and by how much their shards differ. */
-export class LoopFairness {
+export class Fairness {
   readonly detector: ShardConflict;
   readonly #node: SwarmNode;
   readonly #conflicts: ConflictBoard;
-  readonly #init: LoopFairnessInit;
+  readonly #init: FairnessInit;
   readonly #variates: ControlVariates | null;
   readonly #work: WorkMeter;
   /** For each finished peer, the steps that this loop has taken since it applied that peer's last update. */
@@ -68,7 +68,7 @@ export class LoopFairness {
   #windowEnd = 0;
   #windowSteps = FIRST_WINDOW_STEPS;
 
-  constructor({ node, conflicts, variates }: LoopFairnessComponents, init: LoopFairnessInit) {
+  constructor({ node, conflicts, variates }: FairnessComponents, init: FairnessInit) {
     this.#variates = variates;
     this.detector = new ShardConflict(init.config.layout);
     this.#node = node;

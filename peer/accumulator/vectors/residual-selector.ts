@@ -1,8 +1,8 @@
-import { TopKSelector } from '../../src/codecs/top-k.ts';
-import type { ExchangeConfig } from '../../src/config/swarm-config.ts';
-import type { Range } from '../../src/sum/delta.ts';
-import { SLICE_SIZE } from '../../src/sum/tensor-layout.ts';
-import type { Random } from '../../src/support/random.ts';
+import { TopKSelector } from '../../../src/codecs/top-k.ts';
+import type { ExchangeConfig } from '../../../src/config/swarm-config.ts';
+import type { Range } from '../../../src/sum/delta.ts';
+import { SLICE_SIZE } from '../../../src/sum/tensor-layout.ts';
+import type { Random } from '../../../src/support/random.ts';
 import type { Accumulator } from './accumulator.ts';
 
 /** Top-k selection from an accumulator's residual. */

@@ -1,9 +1,10 @@
 import { surveyBlocks } from '../../../src/kernels/blockwise.ts';
+import { l1Distance, l1Norm } from '../../../src/kernels/elementwise.ts';
 import type { Job, JobPool } from '../../../src/kernels/job-pool.ts';
-import { partitionRange } from '../../../src/sum/delta.ts';
+import { type Delta, partitionRange, type Range } from '../../../src/sum/delta.ts';
 import { type TensorLayout, tensorIndexAt, tensorSlices } from '../../../src/sum/tensor-layout.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
-import type { Accumulator } from '../../accumulator/accumulator.ts';
+import type { Accumulator } from './accumulator.ts';
 
 export const surveyJob: Job<Parameters<typeof surveyBlocks>[0][], ReturnType<typeof surveyBlocks>[]> = {
   name: 'survey',
@@ -77,4 +78,28 @@ export function* surveyResidual(accumulator: Accumulator, init: SurveyInit): Sli
   const meanSquare = fractions.reduce((total, each) => total + each ** 2, 0) / Math.max(1, fractions.length);
   const norm = Math.sqrt(squares.reduce((total, { residual }) => total + residual, 0));
   return { unpublished: Math.sqrt(meanSquare), norm, partitions };
+}
+
+/** Returns the L1 norm of a range of the residual before and after publishing `delta`. */
+export function massAround(
+  { residual, unit }: Accumulator,
+  { low, high }: Range,
+  delta: Delta,
+  mask: Uint8Array | null,
+): Record<'before' | 'after', number> {
+  const before = mass(residual, low, high, mask);
+  // A sparse update uses one magnitude per tensor, so subtracting its L1 norm only approximates what remains.
+  const after =
+    delta.positions === null
+      ? l1Distance(residual.subarray(delta.offset), delta.values, unit)
+      : Math.max(0, before - unit * delta.values.reduce((sum, value) => sum + Math.abs(value), 0));
+  return { before, after };
+}
+
+/** Returns the L1 norm of `values` from `low` up to `high`. Skips pruned entries, because they are never published. */
+export function mass(values: Float32Array, low: number, high: number, mask: Uint8Array | null = null): number {
+  if (mask === null) return l1Norm(values.subarray(low, high));
+  let total = 0;
+  for (let i = low; i < high; i++) if (mask[i] !== 0) total += Math.abs(values[i]!);
+  return total;
 }

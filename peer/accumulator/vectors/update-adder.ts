@@ -1,13 +1,13 @@
-import { extentOf } from '../../src/codecs/gaps.ts';
-import type { Job, JobPool } from '../../src/kernels/job-pool.ts';
-import { Carries } from '../../src/sum/carries.ts';
-import { addInUnits, type Delta, intersects, type Range } from '../../src/sum/delta.ts';
-import { LinearHash } from '../../src/sum/fingerprint.ts';
-import { type AddedDelta, addDelta } from '../../src/sum/replicated-sum.ts';
-import type { SlicedTask } from '../../src/support/sliced-task.ts';
+import { extentOf } from '../../../src/codecs/gaps.ts';
+import type { Job, JobPool } from '../../../src/kernels/job-pool.ts';
+import { Carries } from '../../../src/sum/carries.ts';
+import { addInUnits, type Delta, intersects, type Range } from '../../../src/sum/delta.ts';
+import { LinearHash } from '../../../src/sum/fingerprint.ts';
+import { type AddedDelta, addDelta } from '../../../src/sum/replicated-sum.ts';
+import type { SlicedTask } from '../../../src/support/sliced-task.ts';
+import type { LeasedDelta } from '../delta-memory.ts';
+import { type MeasuredDelta, type RowGrid, rowMagnitudesOf } from '../row-magnitudes.ts';
 import type { Accumulator } from './accumulator.ts';
-import type { LeasedDelta } from './delta-memory.ts';
-import { type MeasuredDelta, type RowGrid, rowMagnitudesOf } from './row-magnitudes.ts';
 
 export type UpdateKind = 'published' | 'received';
 

@@ -1,5 +1,5 @@
-import { addInUnits, type Delta } from '../../src/sum/delta.ts';
-import type { OriginKey } from '../../src/sum/origin.ts';
+import { addInUnits, type Delta } from '../../../src/sum/delta.ts';
+import type { OriginKey } from '../../../src/sum/origin.ts';
 
 type Entries = Iterable<readonly [OriginKey, number]>;
 
