@@ -184,11 +184,12 @@ describe('layers', () => {
       /\.(residual|handedOut)\b/,
       /\b(residual|handedOut)\b[^;(){}]*\}(: (Accumulator|VectorViews)| = \S*(accumulator|vectors))/,
       /\baccumulator: \{/,
-      /\bsum\.(values|snapshot)\b|\} = \S*\.sum;|\baccumulator\.state\(/,
+      /\bsum\.(values|snapshot)\b|[aA]ccumulator!?\.sum\b(?!\.)|\baccumulator\.state\(/,
     ];
     const users = sources.filter(({ code }) => /accumulator|VectorViews|ReplicaWeights/i.test(code));
     const touching = users.filter(({ code }) => accesses.some((access) => access.test(code)));
-    expect(new Set(touching.map(({ path }) => dirname(path)))).toEqual(new Set(['peer/accumulator/vectors']));
+    expect(touching.length).toBeGreaterThan(5);
+    expect(touching.map(({ path }) => path).filter((path) => dirname(path) !== 'peer/accumulator/vectors')).toEqual([]);
   });
 
   test('let only the strategy registry import a baseline', () => {

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { Collected } from '../../peer/accumulator/vectors/collect-entries.ts';
-import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/accumulator/vectors/replica-weights.ts';
+import { CHUNK_VALUES } from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { Deal } from '../../peer/data/lanes.ts';
 import { MAX_LOGGED_NAME_LENGTH, MAX_LOGGED_NAMES } from '../../peer/events/events.ts';
 import type { DataShare } from '../../peer/membership/shard-coverage.ts';
@@ -18,6 +18,7 @@ import type { ProbeRequest } from '../sidecar/guards/loop-probe.ts';
 import { observations } from '../sidecar/guards/mistakes.ts';
 import type { SwarmProgress } from '../sidecar/loop-schedule.ts';
 import { tensorsSchema } from '../sidecar/model-layout.ts';
+import { CHUNK_ENTRIES } from '../sidecar/syncing/entry-chunks.ts';
 import type { SyncPlan } from '../sidecar/syncing/loop-sync.ts';
 import { loopOptionsSchema } from './loop-options.ts';
 

@@ -1,15 +1,11 @@
 import { regionOf } from '../../peer/accumulator/region.ts';
-import { type Collected, entryCountOf } from '../../peer/accumulator/vectors/collect-entries.ts';
-import {
-  CHUNK_ENTRIES,
-  CHUNK_VALUES,
-  entriesIn,
-  requireFiniteWeights,
-} from '../../peer/accumulator/vectors/replica-weights.ts';
+import type { Collected } from '../../peer/accumulator/vectors/collect-entries.ts';
+import { CHUNK_VALUES, requireFiniteWeights } from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { RegionName } from '../../protocols/tensors/messages.ts';
 import { asBytes } from '../../src/support/bytes.ts';
 import type { CreateSpool, Spool } from '../../src/support/spool.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
+import { CHUNK_ENTRIES, entriesIn, entryCountOf } from '../sidecar/syncing/entry-chunks.ts';
 import type { RequestOf } from './messages.ts';
 import { type ChunkSlots, slotOf } from './transfer-buffer.ts';
 

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { CHUNK_ENTRIES, CHUNK_VALUES } from '../../peer/accumulator/vectors/replica-weights.ts';
+import { CHUNK_VALUES } from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import { normalizedScaleOf, sgdScaleOf } from '../../peer/sync/learning-rate-scale.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
@@ -11,6 +11,7 @@ import { partialResult } from '../sidecar/finishing/partial-result.ts';
 import type { StartSource } from '../sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../sidecar/model-layout.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
+import { CHUNK_ENTRIES, entriesIn } from '../sidecar/syncing/entry-chunks.ts';
 import type { LoopLog } from './loop-log.ts';
 import type { LoopOptions } from './loop-options.ts';
 import { BUFFER_SLOTS, PROBE_BATCHES, type Request, type Responses, SLOT_VALUES } from './messages.ts';
@@ -109,7 +110,7 @@ export class Session {
         if (request.stage === null) return this.#regions.collect(request);
         return this.#stages.collect(request.stage, request.from, request.isEarly);
       case 'decline':
-        sidecar.weights.takeBackEntries(this.#regions.read(request.slot, CHUNK_VALUES), request.pieces);
+        sidecar.weights.takeBackEntries(entriesIn(this.#regions.read(request.slot, CHUNK_VALUES)), request.pieces);
         return {};
       case 'join':
         return this.#join();

@@ -1,7 +1,8 @@
-import { type Collected, entryCountOf } from '../../peer/accumulator/vectors/collect-entries.ts';
+import type { Collected } from '../../peer/accumulator/vectors/collect-entries.ts';
 import { releasePages } from '../../src/kernels/mapped-memory.ts';
 import { sliceOf } from '../../src/kernels/workspace.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
+import { entryCountOf } from '../sidecar/syncing/entry-chunks.ts';
 import { HalfRuns } from './half-runs.ts';
 import type { RequestOf } from './messages.ts';
 import { SharedFile } from './shared-file.ts';

@@ -2,13 +2,14 @@ import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { runAtOnce } from '../../src/support/sliced-task.ts';
 import type { EntrySums } from '../accumulator/update-queue.ts';
 import type { Collected } from '../accumulator/vectors/collect-entries.ts';
-import { createChunk, entriesIn, type ReplicaWeights } from '../accumulator/vectors/replica-weights.ts';
+import type { ReplicaWeights } from '../accumulator/vectors/replica-weights.ts';
 import type { PartitionSync } from '../sync/partition-sync.ts';
 import type { Upload } from './learner-runner.ts';
 import type { WeightChanges } from './weight-store.ts';
 
 /** Scratch space for received entries, which the peers of a thread share. */
-let chunk: Float32Array | undefined;
+let scratch: EntrySums | undefined;
+const SCRATCH_ENTRIES = 2 ** 17;
 
 /** Moves weights between a sync and the messages to and from a learner. */
 export class WeightTransfer {
@@ -53,14 +54,12 @@ export class WeightTransfer {
 
   /** Returns the received entries that the learner lacks. Call it after `download`. */
   collect(): WeightChanges['added'] {
-    chunk ??= createChunk();
+    scratch ??= { positions: new Uint32Array(SCRATCH_ENTRIES), values: new Float32Array(SCRATCH_ENTRIES) };
     const { tensors, size } = this.#layout;
-    const { positions, values } = entriesIn(chunk);
+    const { positions, values } = scratch;
     const added: EntrySums[] = [];
     for (let low: number | null = 0; low !== null;) {
-      const { pieces, next }: Collected = runAtOnce(
-        this.#weights.collect({ positions, values }, [{ low, high: size }]),
-      );
+      const { pieces, next }: Collected = runAtOnce(this.#weights.collect(scratch, [{ low, high: size }]));
       let k = 0;
       for (const { tensor, count } of pieces) {
         const { offset } = tensors[tensor]!;

@@ -4,11 +4,12 @@ import type { SidecarResult } from '../../loop/sidecar/finishing/loop-ending.ts'
 import { type ModelTensor, modelLayoutOf } from '../../loop/sidecar/model-layout.ts';
 import type { Sidecar } from '../../loop/sidecar/sidecar.ts';
 import { sidecarConfigOf, sidecarLimits } from '../../loop/sidecar/sidecar-config.ts';
+import { entriesIn } from '../../loop/sidecar/syncing/entry-chunks.ts';
 import type { SyncPlan } from '../../loop/sidecar/syncing/loop-sync.ts';
 import { relativeStep, sampleIndex } from '../../peer/accumulator/guards/step-size.ts';
 import { RegionWriter } from '../../peer/accumulator/region.ts';
 import type { Collected, SparsePiece } from '../../peer/accumulator/vectors/collect-entries.ts';
-import { CHUNK_VALUES, entriesIn } from '../../peer/accumulator/vectors/replica-weights.ts';
+import { CHUNK_VALUES } from '../../peer/accumulator/vectors/replica-weights.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { OwnShard } from '../../peer/membership/shard-assignment.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
@@ -261,7 +262,7 @@ export class SimulatedLoop {
     const { best } = await this.sidecar.end(this.#unsyncedSteps, this.#untrained);
     for (const { correction, entries } of this.#pending) {
       if (correction !== null) this.sidecar.weights.takeBack(correction.change, correction.offset);
-      for (const { chunk, pieces } of entries) this.sidecar.weights.takeBackEntries(chunk, pieces);
+      for (const { chunk, pieces } of entries) this.sidecar.weights.takeBackEntries(entriesIn(chunk), pieces);
     }
     this.#upload();
     const { evaluation, tensors } = this.sidecar;

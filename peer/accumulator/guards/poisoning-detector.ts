@@ -119,7 +119,7 @@ export class PoisoningDetector {
   /** Returns whether removing `added` from the shared sum lowers the loss significantly. */
   async #harms(added: Int32Array): Promise<boolean> {
     const trials = this.#drawTrials();
-    const { values } = this.#accumulator.sum;
+    const { values } = this.#accumulator.copySum();
     const current = await this.#losses(trials, values);
     const without = await this.#losses(trials, values, added, -1);
     return tStatistic(current.map((loss, trial) => loss - without[trial]!)) > SINGLE_CHECK_THRESHOLD;

@@ -74,7 +74,7 @@ export class UpdateGuard {
     this.#isOff = isOff;
     this.#accumulator = accumulator;
     this.#lossProbe = isOff ? null : lossProbe;
-    this.#largeNorm = lossProbe === null ? 0 : LARGE_FRACTION * deltaNorm(accumulator.sum);
+    this.#largeNorm = lossProbe === null ? 0 : LARGE_FRACTION * accumulator.sumNorm();
   }
 
   /** Throws TRAINING_DIVERGED if a round's mean training loss shows that its steps must be discarded. */

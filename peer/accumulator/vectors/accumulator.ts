@@ -3,7 +3,7 @@ import type { CodecContext, UpdateCodec } from '../../../src/codecs/update-codec
 import { addScaled, writeFloats } from '../../../src/kernels/elementwise.ts';
 import { allocateFloats, inlinePool, type JobPool } from '../../../src/kernels/job-pool.ts';
 import { adviseHugePages } from '../../../src/kernels/workspace.ts';
-import { addInUnits, type Delta, type Range } from '../../../src/sum/delta.ts';
+import { addInUnits, type Delta, deltaNorm, type Range } from '../../../src/sum/delta.ts';
 import { fixedPointValues, isWithin, requireRange } from '../../../src/sum/fixed-point.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../../src/sum/origin.ts';
 import { type AddedDelta, ReplicatedSum, type SumSnapshot, type Update } from '../../../src/sum/replicated-sum.ts';
@@ -199,6 +199,10 @@ export class Accumulator {
   copySum(into: Int32Array = new Int32Array(this.size)): SumSnapshot {
     into.set(this.sum.values);
     return { ...this.sum.snapshot(), values: into };
+  }
+
+  sumNorm(): number {
+    return deltaNorm(this.sum);
   }
 
   isSumWithin(bound: number): boolean {

@@ -33,10 +33,6 @@ export interface Collected {
   readonly next: number | null;
 }
 
-export function entryCountOf({ pieces }: Collected): number {
-  return pieces.reduce((sum, { count }) => sum + count, 0);
-}
-
 /** The tensor that received entries are added to. `handedOut` is this peer's copy of the loop's weights. */
 export interface CollectTarget {
   readonly offset: number;

@@ -47,12 +47,6 @@ export function createChunk(values = CHUNK_VALUES): Float32Array {
   return new Float32Array(shift + Math.min(values, CHUNK_VALUES)).subarray(shift);
 }
 
-/**
- * The maximum number of sparse entries in a chunk. The first half of the chunk holds the entries' indices within their
- * tensors, and the second half holds their values.
- */
-export const CHUNK_ENTRIES = CHUNK_VALUES / 2;
-
 /** The most weights that one job computes for the loop. */
 export const JOB_VALUES = 2 ** 20;
 
@@ -90,10 +84,10 @@ export interface HandOutTerms {
  * The shared sum, the residual and the handed-out weights take 12 bytes per parameter. `start` stays in a file.
  */
 export class ReplicaWeights {
+  readonly accumulator: Accumulator;
   readonly pool: JobPool;
   readonly #start: (() => Region) | null;
   readonly #layout: TensorLayout<SyncedTensor>;
-  readonly accumulator: Accumulator;
   /**
    * The weights that the loop was last given. They are rounded to the loop's precision, so that rounding is never
    * mistaken for a training step.
@@ -105,11 +99,7 @@ export class ReplicaWeights {
   /** Null unless this peer compresses its replica. */
   readonly compressor: ReplicaCompressor | null;
   /** The current phase of the `ReplicaSchedule`, if this peer compresses its replica. */
-  phase: Readonly<Record<'isMixed' | 'isDense' | 'isPrivate', boolean>> = {
-    isMixed: false,
-    isDense: false,
-    isPrivate: false,
-  };
+  phase = { isMixed: false, isDense: false, isPrivate: false };
   /** Whether the loop ends with the weights that it has uploaded last. */
   keepsLast = false;
 
@@ -197,13 +187,12 @@ export class ReplicaWeights {
     return collectEntries({ queue, layout: this.#layout, pool: this.pool, targetOf }, ranges, into);
   }
 
-  /** Reverts `collect` for a chunk of entries that the loop did not add to its weights. */
-  takeBackEntries(chunk: Float32Array, pieces: readonly SparsePiece[]): void {
-    const { positions: indices, values } = entriesIn(chunk);
+  /** Reverts `collect` for entries that the loop did not add to its weights. */
+  takeBackEntries({ positions, values }: EntrySums, pieces: readonly SparsePiece[]): void {
     let k = 0;
     for (const { tensor, count } of pieces) {
       const { offset } = this.#layout.tensors[tensor]!;
-      for (const end = k + count; k < end; k++) this.#handedOut[offset + indices[k]!]! -= values[k]!;
+      for (const end = k + count; k < end; k++) this.#handedOut[offset + positions[k]!]! -= values[k]!;
     }
   }
 
@@ -392,12 +381,6 @@ export class ReplicaWeights {
     this.#start().content.readInto(asBytes(chunk), Float32Array.BYTES_PER_ELEMENT * offset);
     return chunk;
   }
-}
-
-/** Returns views of the indices and the values in a chunk of received entries. */
-export function entriesIn(chunk: Float32Array): EntrySums {
-  const positions = new Uint32Array(chunk.buffer, chunk.byteOffset, CHUNK_ENTRIES);
-  return { positions, values: chunk.subarray(CHUNK_ENTRIES, CHUNK_VALUES) };
 }
 
 /** Throws TRAINING_DIVERGED, naming the tensor, if a value of this chunk is NaN or infinite. */

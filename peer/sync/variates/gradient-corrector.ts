@@ -8,10 +8,7 @@ import { BLOCK_ENTRIES, MAX_SIDE } from '../rule/blocks.ts';
 import { whitenRows } from '../rule/dominant-part.ts';
 import { byTensor } from './factors.ts';
 
-/**
- * The weight of the latest gradient in the running mean. Keep this constant and `POWER_ITERATIONS` equal to their
- * counterparts in the Python clients.
- */
+/** The weight of the latest gradient in the running mean. */
 export const MEAN_RATE = 0.1;
 const POWER_ITERATIONS = 2;
 

@@ -1,7 +1,9 @@
 /** @module-tag slow */
+
 import { expect, test } from 'vitest';
+import { entriesIn } from '../../../loop/sidecar/syncing/entry-chunks.ts';
 import { BLOCK_POSITIONS, STRIP_POSITIONS, UpdateQueue } from '../../../peer/accumulator/update-queue.ts';
-import { createChunk, entriesIn } from '../../../peer/accumulator/vectors/replica-weights.ts';
+import { createChunk } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
