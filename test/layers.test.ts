@@ -179,6 +179,19 @@ describe('layers', () => {
     expect([...reached].filter((name) => /^@tensorflow|(^|\/)trainer\//.test(name))).toEqual([]);
   });
 
+  test('let only peer/accumulator/vectors touch the residual, the values of the sum and the handed-out weights', () => {
+    const accesses = [
+      /\.(residual|handedOut)\b/,
+      /\b(residual|handedOut)\b[^;(){}]*\}(: (Accumulator|VectorViews)| = \S*(accumulator|vectors))/,
+      /\baccumulator: \{/,
+      /\bsum\.(values|snapshot)\b|[aA]ccumulator!?\.sum\b(?!\.)|\baccumulator\.state\(/,
+    ];
+    const users = sources.filter(({ code }) => /accumulator|VectorViews|ReplicaWeights/i.test(code));
+    const touching = users.filter(({ code }) => accesses.some((access) => access.test(code)));
+    expect(touching.length).toBeGreaterThan(5);
+    expect(touching.map(({ path }) => path).filter((path) => dirname(path) !== 'peer/accumulator/vectors')).toEqual([]);
+  });
+
   test('let only the strategy registry import a baseline', () => {
     const importers = sources.filter(
       ({ path, imports }) =>
