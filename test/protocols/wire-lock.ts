@@ -7,7 +7,7 @@ export const LOCK_FILE = 'test/protocols/wire-lock.json';
 
 /** The binary formats and the learning rule. Modules with a message schema are found by their imports. */
 const LOCKED =
-  /^(src\/codecs|peer\/sync\/rule)\/|^protocols\/.*\b(constants|flat-tuple|frame|framing|vector|byte-planes)\.ts$|\/dead-zone\.c$/;
+  /^(src\/codecs|peer\/sync\/rule)\/|^protocols\/.*\b(constants|flat-tuple|frame|framing|vector|byte-planes)\.ts$|\/(dead-zone\.c|block-vectors\.ts)$/;
 const HAS_SCHEMA = /from '(zod|.*\/flat-tuple\.ts)'/;
 
 /** A digest of each module on which all peers of one protocol version must agree. */
