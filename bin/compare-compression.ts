@@ -1,17 +1,16 @@
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
 import { lookUpRegistered } from '../src/support/registered.ts';
-import { systemClock } from '../src/system/system-clock.ts';
 import { compareCompression } from '../trainer/compare/compression.ts';
 import { requireSuited, suitedMethods } from '../trainer/compare/compression-methods.ts';
 import { compressionTable } from '../trainer/compare/compression-table.ts';
+import type { ScenarioComponents } from '../trainer/run/run-scenario.ts';
 import { scenarioOf } from '../trainer/run/scenario-of.ts';
 import { exitStatus } from './exit-status.ts';
 import { collect, parseList } from './flags.ts';
 import { columns } from './output.ts';
 import { saveOutput } from './save-output.ts';
-import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
+import { runStudy } from './study.ts';
 
 interface CompressionFlags {
   methods?: string[];
@@ -46,7 +45,7 @@ export const compareCompressionCommand = new Command('compare-compression')
   .option('--out <folder>', 'parent folder for the results', 'runs')
   .option('--json', 'print the results as JSON on standard output, and progress on standard error')
   .action(async (network: string, flags: CompressionFlags) => {
-    process.exitCode = await compareMethods(network, flags);
+    process.exitCode = await runStudy(flags.json, (components) => compareMethods(components, network, flags));
   });
 
 function parseMethods(text: string): string[] {
@@ -54,6 +53,7 @@ function parseMethods(text: string): string[] {
 }
 
 async function compareMethods(
+  components: ScenarioComponents,
   network: string,
   { methods: chosen, quick, set = [], out, json }: CompressionFlags,
 ): Promise<number> {
@@ -64,20 +64,11 @@ async function compareMethods(
   const scenario = await scenarioOf(name, { set: [...changed, ...shorter, ...set] });
   for (const method of chosen ?? []) await requireSuited(scenario, method, process.cwd());
   const methods = chosen ?? (await suitedMethods(scenario, process.cwd()));
-  using stop = stopOnSignalsOrParentExit();
   const folder = join(out, `compression-${network}`);
-  const progress = json ? process.stderr : process.stdout;
-  const result = await compareCompression(
-    { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: stop.signal },
-    { network, scenario, methods, folder, working: process.cwd() },
-  );
-  if (result === null) {
-    process.stderr.write('murmur: interrupted\n');
-    return exitStatus.failed;
-  }
+  const result = await compareCompression(components, { network, scenario, methods, folder });
   await saveOutput([[join(folder, 'compression.json'), Buffer.from(`${JSON.stringify(result, null, 2)}\n`)]]);
   const { caption, rows, notes } = compressionTable(result);
-  progress.write(['', `${network}. ${caption}`, ...columns(rows, ['method']), ...notes, ''].join('\n'));
+  components.progress.write(['', `${network}. ${caption}`, ...columns(rows, ['method']), ...notes, ''].join('\n'));
   if (json) process.stdout.write(`${JSON.stringify(result)}\n`);
   return exitStatus.reached;
 }

@@ -1,13 +1,11 @@
 import { Command } from 'commander';
 import { besideScenario } from '../loop/script/script-scenario.ts';
-import { ownPeerCommand } from '../runner/local/supervised-peer.ts';
-import { systemClock } from '../src/system/system-clock.ts';
-import { type TrainerCompareOptions, trainerWorkload } from '../trainer/compare/workload.ts';
+import { trainerWorkload } from '../trainer/compare/workload.ts';
 import { type CompareFlags, compareAndPrint, compareScript, takesComparison } from './comparison.ts';
 import { backendHelp, parseBackend, parseJobs } from './flags.ts';
 import { needsLargeHeap, runInLargeHeap } from './large-heap.ts';
 import { refuseOptions, scriptIn } from './script/arguments.ts';
-import { stopOnSignalsOrParentExit } from './stop-on-signals.ts';
+import { runStudy } from './study.ts';
 
 const EXAMPLES = `
 Examples:
@@ -35,18 +33,9 @@ export const compareCommand = takesComparison(
       return;
     }
     refuseOptions(command, ['target', 'latency', 'baseline', 'rival', 'timeout'], 'a script');
-    process.exitCode = await compareScenarios(named, flags, flags.json ?? false);
+    process.exitCode = await runStudy(flags.json, async (components) => {
+      const workload = await trainerWorkload(components, named, flags);
+      if (flags.mode === 'simulated' && needsLargeHeap(workload.peers)) return runInLargeHeap();
+      return compareAndPrint(components, workload, flags.json ?? false);
+    });
   });
-
-async function compareScenarios(
-  named: readonly string[],
-  options: TrainerCompareOptions,
-  json: boolean,
-): Promise<number> {
-  using stop = stopOnSignalsOrParentExit();
-  const progress = json ? process.stderr : process.stdout;
-  const components = { clock: systemClock, peerCommand: ownPeerCommand(), progress, interrupt: stop.signal };
-  const workload = await trainerWorkload(components, named, options);
-  if (options.mode === 'simulated' && needsLargeHeap(workload.peers)) return await runInLargeHeap();
-  return await compareAndPrint(components, workload, json);
-}

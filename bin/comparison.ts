@@ -22,12 +22,13 @@ import {
   parsePeers,
   parseSeed,
   parseSeeds,
-  parseTuningTrials,
+  parseTrials,
 } from './flags.ts';
-import { columns, printNotice } from './output.ts';
+import { columns } from './output.ts';
 import { targetOption } from './report.ts';
 import { withScriptComponents } from './script/execute.ts';
 import { takesSimulation } from './script/simulation-flags.ts';
+import { reportInterruption } from './study.ts';
 
 export interface CompareFlags extends Omit<ScriptCompareOptions, 'rivals'> {
   rival?: string[][];
@@ -62,7 +63,7 @@ export function takesComparison(command: Command): Command {
         collect,
       )
       .option('--tune', "tune each strategy's own parameters, and the built-in trainer's learning rate")
-      .option('--trials <n>', `trials for each system that is tuned (default: ${DEFAULT_TRIALS})`, parseTuningTrials)
+      .option('--trials <n>', `trials for each system that is tuned (default: ${DEFAULT_TRIALS})`, parseTrials)
       .option('--fresh', 'train again instead of reusing finished runs')
       .option('--seed <n>', 'the first seed', parseSeed)
       .option('--seeds <n>', `seeds per system (default: until the verdict is clear, at most ${MAX_SEEDS})`, parseSeeds)
@@ -126,10 +127,7 @@ export async function compareAndPrint<R extends Run>(
   const onFirstResult = (sections: readonly Section[], pageFile: string) =>
     progress.write(`${resultsText(sections)}\npage  ${pageFile}\n\nThe baselines follow; press Ctrl+C to skip them.\n`);
   const outcome = await runComparison({ ...components, onFirstResult }, workload, process.argv.slice(2));
-  if (outcome === null) {
-    printNotice('interrupted; run the same command again to resume');
-    return exitStatus.failed;
-  }
+  if (outcome === null) return reportInterruption();
   progress.write(`${resultsText(outcome.sections)}\npage  ${outcome.pageFile}\nkept  ${outcome.keptFolder}\n`);
   if (json) process.stdout.write(`${JSON.stringify(outcome.json)}\n`);
   return outcome.results.some(({ rows }) => rows.some(({ reached }) => reached > 0))

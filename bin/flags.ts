@@ -4,7 +4,6 @@ import { LAN, toMultiaddr } from '../protocols/transports/libp2p/host-port.ts';
 import { type BackendName, backendNames } from '../src/config/backends.ts';
 import { MAX_PEERS } from '../src/config/swarm-config.ts';
 import { configError, type MurmurError } from '../src/support/errors.ts';
-import { MAX_TRIALS } from '../trainer/compare/exchange-trials.ts';
 
 function wrong(field: string, expected: string, text: string, hint: string): MurmurError {
   const problem = `expected ${expected}, got ${JSON.stringify(text)}`;
@@ -25,9 +24,7 @@ export const parseSeed = whole('--seed', 0, 2 ** 32 - 1);
 export const parseSeeds = whole('--seeds', 1, 1_000);
 /** The limit is a week. */
 export const parseMinutes = whole('--max-minutes', 1, 10_080);
-/** The limit is the size of the whole search space. */
-export const parseTrials = whole('--trials', 1, MAX_TRIALS);
-export const parseTuningTrials = whole('--trials', 1, 1_000);
+export const parseTrials = whole('--trials', 1, 1_000);
 export const parsePeers = whole('--peers', 1, MAX_PEERS);
 export const parseProcesses = whole('--processes', 1, MAX_PEERS);
 export const parseJobs = whole('--jobs', 1, 1_024);

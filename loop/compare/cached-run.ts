@@ -91,7 +91,7 @@ export async function cachedStepMs(context: ScriptContext, scenario: ScriptScena
 }
 
 /** Adds a script's inputs to the key of its run. They are read once the run is locked, because they may change until then. */
-async function findOrMake<T extends object, Result>(
+function findOrMake<T extends object, Result>(
   { components, folder, ...init }: ScriptContext,
   schema: z.ZodType<T>,
   settings: ScriptCode,
@@ -101,11 +101,9 @@ async function findOrMake<T extends object, Result>(
   const inputs = () => (read ??= new ScriptInputs(settings, folder));
   const settingsKey = cacheKeyOf(settings, gpusPerCopy(components));
   const key = () => (inputs().fingerprint === null ? null : cacheKeyOf(settingsKey, inputs().fingerprint));
-  const result = await new RunCache(folder, schema, { ...init, interrupt: components.signal })
+  return new RunCache(folder, schema, { ...init, interrupt: components.signal })
     .findOrMake(settingsKey.slice(0, KEY_CHARACTERS), { ...runOf(inputs), key })
-    .catch((error) => (components.signal.aborted ? null : Promise.reject(error)));
-  if (result === null) throw new Interrupted();
-  return result;
+    .catch((error) => Promise.reject(components.signal.aborted ? new Interrupted() : error));
 }
 
 function gpusPerCopy({ gpuParts = 1 }: ScriptComponents): number {

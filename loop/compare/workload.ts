@@ -2,12 +2,8 @@ import { join } from 'node:path';
 import pLimit from 'p-limit';
 import { commonTexts, parseAssignments } from '../../runner/compare/assignments.ts';
 import type { ComparedWorkload, GridOptions, TrialPlan } from '../../runner/compare/comparison.ts';
-import { ascending, orDefault } from '../../runner/compare/grid.ts';
+import { ascending, gridOf, orDefault } from '../../runner/compare/grid.ts';
 import { hasPlaceholder, LENGTH_PLACEHOLDER } from '../../runner/compare/lengths.ts';
-import { parseLinks } from '../../runner/compare/links.ts';
-import { DEFAULT_MINUTES } from '../../runner/compare/more-seeds.ts';
-import { parseSteps } from '../../runner/compare/step-times.ts';
-import { DEFAULT_TRIALS } from '../../runner/compare/tuning/tune.ts';
 import { safeName } from '../../runner/local/run-folder.ts';
 import { faultsOf } from '../../runner/simulator/faults.ts';
 import { configError } from '../../src/support/errors.ts';
@@ -47,16 +43,8 @@ export function scriptWorkload(
   written: ScriptScenarioDefinition,
   options: ScriptCompareOptions,
 ): ComparedWorkload<MeasuredScript, ScriptResults> {
-  const {
-    seed,
-    seeds = null,
-    maxMinutes = DEFAULT_MINUTES,
-    trials = DEFAULT_TRIALS,
-    out = 'runs',
-    fresh = false,
-    baseline,
-    target: text,
-  } = options;
+  const { seed, baseline, target: text } = options;
+  const { seeds, maxMinutes, trials, out, fresh, links, steps, listed } = gridOf(options);
   const assignments = parseAssignments(SCRIPT_FIELDS, options.set);
   const definition = applyScriptOverrides(written, commonTexts(assignments));
   const mode = modeOf(definition, options);
@@ -74,15 +62,12 @@ export function scriptWorkload(
     throw configError('--peers', 'one machine is a system of its own', 'name a swarm of at least 2 peers');
   // A fault may name a peer that the smallest swarm lacks.
   for (const count of peers) faultsOf(scenario.simulation.faults, count);
-  const listed = ascending(options.lengths);
   const entrants = entrantsOf(scenario, assignments, options);
   const hasLengths = listed.length > 0 || entrants.some(({ command }) => hasPlaceholder(command));
   if (hasLengths) requirePlaceholders(entrants, scenario.command);
   const isSearched = hasLengths && listed.length === 0;
   const lengths: TrialPlan['lengths'] = isSearched ? 'searched' : listed;
   const plan: TrialPlan = { seeds, lengths, maxMinutes, refines: isSearched, skipsHopeless: seeds === null };
-  const links = [...new Set(options.links)].flatMap(parseLinks);
-  const steps = orDefault((options.steps ?? []).flatMap(parseSteps));
   const guess = text === undefined ? null : directionWarning(text);
   if (guess !== null) components.notify(`warning: ${guess}`);
   const folder = join(out, `compare-${safeName(runNameOf(scenario))}`);

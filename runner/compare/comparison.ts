@@ -76,6 +76,11 @@ export interface Trial {
 export interface SearchSpace {
   readonly ranges: ParameterRanges;
   readonly trials: number;
+  /**
+   * Favors a system: it is tuned on this many of the measured seeds, and gets more trials if it starts far from its best
+   * values. Its parameters must not change the time of a step.
+   */
+  readonly favoredSeeds?: number;
 }
 
 /** One set of values that a tuner has tried. */
@@ -122,8 +127,8 @@ export interface Runner<R extends Run = Run> {
   readonly range: LengthRange;
   /** It is tuned before its first seed, if there are any ranges. */
   readonly space?: SearchSpace;
-  /** Trains, unless the run is cached. Returns null if interrupted. */
-  run(trial: Trial, label: string): Promise<R | null>;
+  /** Trains, unless the run is cached. Throws `Interrupted`. */
+  run(trial: Trial, label: string): Promise<R>;
 }
 
 /** The place of a system in a sweep. */

@@ -106,7 +106,7 @@ export function findingsOf(comparison: Comparison, args: readonly string[]): Fin
     notes: [
       ...(isVoid ? [] : superlinearNotes(comparison, rows)),
       ...notes,
-      ...tuningNotes(tunings),
+      ...tuningNotes(tunings, comparison.firstSeed),
       ...comparison.notes,
     ],
     provenance: {

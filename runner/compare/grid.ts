@@ -1,8 +1,12 @@
-import type { ComparedWorkload, Comparison, Run, Setting, TrialPlan } from './comparison.ts';
+import type { ComparedWorkload, Comparison, GridOptions, Run, Setting, TrialPlan } from './comparison.ts';
+import { parseLinks } from './links.ts';
+import { DEFAULT_MINUTES } from './more-seeds.ts';
 import type { Progress } from './progress.ts';
 import { MAX_SEEDS } from './remedies.ts';
 import { runsPerSystem, SettingRuns } from './setting-runs.ts';
+import { parseSteps } from './step-times.ts';
 import { concurrently, inSequence } from './tasks.ts';
+import { DEFAULT_TRIALS } from './tuning/tune.ts';
 
 /**
  * Runs every system of every setting with the same seeds. Throws `Interrupted`.
@@ -54,6 +58,14 @@ export function planText({ seeds, lengths, maxMinutes }: TrialPlan): string | nu
       : []),
   ];
   return sentences.length === 0 ? null : sentences.join(' ');
+}
+
+/** Parses the options that all workloads take, and adds their defaults. Throws CONFIG_INVALID. */
+export function gridOf(options: GridOptions) {
+  const { seeds = null, maxMinutes = DEFAULT_MINUTES, trials = DEFAULT_TRIALS, out = 'runs', fresh = false } = options;
+  const links = [...new Set(options.links)].flatMap(parseLinks);
+  const steps = orDefault([...new Set(options.steps)].flatMap(parseSteps));
+  return { seeds, maxMinutes, trials, out, fresh, links, steps, listed: ascending(options.lengths) };
 }
 
 /** Returns the requested values, or `[null]` if there are none. Null selects the workload's own. */

@@ -23,12 +23,6 @@ export class Progress {
     this.#estimates.push(remaining);
   }
 
-  /** Adds a fixed number of runs, which come next. */
-  expectNext(runs: number): void {
-    const last = this.#finished + runs;
-    this.expect(() => last - this.#finished);
-  }
-
   /** @param source The run's duration in milliseconds, unless it was reused. */
   report(label: string, result: string, source: number | 'cached'): void {
     const remaining = Math.max(0, sum(this.#estimates.map((estimate) => Math.max(0, estimate()))) - 1);

@@ -9,6 +9,7 @@ import { BUILD } from '../../src/version.ts';
 import { untilUnlocked } from '../local/locks.ts';
 import { unwritableFolder } from '../local/run-folder.ts';
 import { jsonIn } from '../results/logs/read-log.ts';
+import { Interrupted } from './tasks.ts';
 
 /** It marks a run's folder as finished. */
 const RECORD_FILE = 'compared.json';
@@ -58,12 +59,12 @@ export class RunCache<T extends object> {
   }
 
   /**
-   * Reuses or makes a run. If another process is making it, this waits until that has finished or died. Returns null if
-   * interrupted before the run's turn. Throws CONFIG_INVALID.
+   * Reuses or makes a run. If another process is making it, this waits until that has finished or died. Throws
+   * CONFIG_INVALID, or `Interrupted` before the run's turn.
    *
    * @param name Names the run's lock file.
    */
-  async findOrMake<Result>(name: string, run: WantedRun<T, Result>): Promise<Result | null> {
+  async findOrMake<Result>(name: string, run: WantedRun<T, Result>): Promise<Result> {
     const { interrupt, inTurn = (task) => task() } = this.#init;
     const lockFile = join(this.#folder, `${name}.lock`);
     const attempt = async () => {
@@ -71,7 +72,7 @@ export class RunCache<T extends object> {
         .then(() => FileLock.tryAcquire(lockFile))
         .catch((error) => Promise.reject(unwritableFolder(this.#folder, error)));
       try {
-        if (interrupt.aborted) return { result: null };
+        if (interrupt.aborted) throw new Interrupted();
         if (lock === null) return null;
         const found = await this.#find(run.key());
         return { result: await (found ? run.reuse(found) : run.make((made) => this.#save(run.key(), made))) };

@@ -5,7 +5,7 @@ import { parametersText } from './parameters.ts';
 import type { Progress } from './progress.ts';
 import { baselineOf, type Row, rowsOf } from './rows.ts';
 import { runLengths, searchLengths, type Train } from './seed-runs.ts';
-import { Interrupted, inSequence, type RunTasks } from './tasks.ts';
+import { inSequence, type RunTasks } from './tasks.ts';
 import { tune } from './tuning/tune.ts';
 
 /** The runs that a search usually takes. It only serves the estimate of the remaining time. */
@@ -175,8 +175,9 @@ export class SettingRuns<R extends Run, Json extends object> {
     const search = { runsLeft: space.trials * runsPerTrial };
     this.#searches.add(search);
     const train = (trial: Required<Trial>, number: number) => {
-      search.runsLeft = (space.trials - number + 1) * runsPerTrial;
-      return this.#train(runner, trial, `trial ${number} (${parametersText(trial.tuned)})`);
+      search.runsLeft = Math.min(search.runsLeft, Math.max(1, space.trials - number + 1) * runsPerTrial);
+      const seed = space.favoredSeeds ? `, seed ${trial.seed}` : '';
+      return this.#train(runner, trial, `trial ${number} (${parametersText(trial.tuned)})${seed}`);
     };
     try {
       return { name, ...(await tune({ space, target, range, plan: this.#plan, firstSeed, train })) };
@@ -186,12 +187,8 @@ export class SettingRuns<R extends Run, Json extends object> {
   }
 
   async #train(runner: Runner<R>, trial: Trial, purpose: string): Promise<R & Trial> {
-    const run = await runner.run(
-      trial,
-      `${runner.name}, ${purpose}${lengthText(trial.length, this.#setting.lengthUnit)}`,
-    );
-    if (run === null) throw new Interrupted();
-    return { ...run, ...trial };
+    const label = `${runner.name}, ${purpose}${lengthText(trial.length, this.#setting.lengthUnit)}`;
+    return { ...(await runner.run(trial, label)), ...trial };
   }
 
   #estimateRuns(): number {
@@ -216,7 +213,7 @@ export class SettingRuns<R extends Run, Json extends object> {
 }
 
 /** Returns the end of a run's label, such as `, 3 epochs`. */
-export function lengthText(length: number | null, unit: Setting['lengthUnit']): string {
+function lengthText(length: number | null, unit: Setting['lengthUnit']): string {
   if (length === null) return '';
   return unit === null ? `, length ${length}` : `, ${length} ${length === 1 ? unit.slice(0, -1) : unit}`;
 }

@@ -4,35 +4,32 @@ const SIZE = 12;
 /** Average number of genes that mutate in a child. */
 const MUTATIONS = 1.5;
 
-interface Individual<Result> {
+interface Individual {
   readonly genes: readonly number[];
-  readonly result: Result;
+  /** Lower is better. */
+  readonly cost: number;
 }
 
 /**
  * The population of a genetic search. An individual is a list of genes, each an index into one list of options. New
  * individuals come from uniform crossover and mutation.
  */
-export class Population<Result> {
+export class Population {
   readonly #lengths: readonly number[];
   readonly #random: Random;
-  readonly #isBetter: (one: Result, other: Result) => boolean;
   readonly #known = new Set<string>();
   /** Sorted from best to worst. */
-  #individuals: readonly Individual<Result>[] = [];
+  #individuals: readonly Individual[] = [];
 
   /** @param lengths Number of options for each gene. */
-  constructor(lengths: readonly number[], random: Random, isBetter: (one: Result, other: Result) => boolean) {
+  constructor(lengths: readonly number[], random: Random) {
     this.#lengths = lengths;
     this.#random = random;
-    this.#isBetter = isBetter;
   }
 
-  add(genes: readonly number[], result: Result): void {
+  add(genes: readonly number[], cost: number): void {
     this.#known.add(String(genes));
-    const order = (a: Individual<Result>, b: Individual<Result>) =>
-      this.#isBetter(a.result, b.result) ? -1 : this.#isBetter(b.result, a.result) ? 1 : 0;
-    this.#individuals = [...this.#individuals, { genes, result }].sort(order).slice(0, SIZE);
+    this.#individuals = [...this.#individuals, { genes, cost }].sort((a, b) => a.cost - b.cost).slice(0, SIZE);
   }
 
   /** Returns whether an individual with these genes has ever been added. */

@@ -27,7 +27,7 @@ test('tries exchange settings one at a time, and prints the flags of the fastest
   // Repeating the command resumes the search.
   const longer = await tune('3');
   expect(longer.stderr.match(/reused from an earlier run/g)).toHaveLength(3);
-  expect((await tune('144')).stderr).toMatch(/^murmur: --trials: expected an integer from 1 to 143/);
+  expect((await tune('1001')).stderr).toMatch(/^murmur: --trials: expected an integer from 1 to 1,?000/);
 });
 
 test('measures the adaptive strategy too, if the scenario uses it', async () => {

@@ -1,12 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import { completedText, type Progress, reachedText } from '../../runner/compare/progress.ts';
 import { cacheKeyOf, KEY_CHARACTERS, RunCache, type StoredRun } from '../../runner/compare/run-cache.ts';
+import { Interrupted } from '../../runner/compare/tasks.ts';
 import { fileStamps } from '../../runner/local/file-stamps.ts';
+import { type LoggedTarget, type MetricName, metrics } from '../../src/config/metrics.ts';
 import { manifestDigest } from '../../src/config/run-identity.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
 import { startFileOf } from '../resolver/start.ts';
+import { requireTarget } from '../resolver/task.ts';
 import { type PreparedRun, prepareScenario } from '../run/prepared-run.ts';
 import type { ScenarioComponents } from '../run/run-scenario.ts';
 import { dataPathsOf } from '../run/stored-run.ts';
@@ -22,9 +25,7 @@ export interface RunContext {
   readonly progress: Progress;
   readonly queue: RunQueue;
   /** The runs that have been requested, by their keys. Several searches may need the same run. */
-  readonly requested: Map<string, Promise<CachedRun | null>>;
-  /** The base folder for a relative `data.path`. */
-  readonly working: string;
+  readonly requested: Map<string, Promise<CachedRun>>;
   readonly hosts: PeerHosts | null;
   /** See `RunCacheInit`. */
   readonly fresh?: boolean;
@@ -41,26 +42,21 @@ export interface RunRequest {
 
 export type CachedRun = ComparedRun & { readonly manifest: Manifest; readonly folder: string };
 
-/** Returns one run's results: loaded from its folder, or else measured now. Returns null if interrupted. */
-export async function cachedRun(context: RunContext, request: RunRequest): Promise<CachedRun | null> {
-  const { requested, working, progress } = context;
+/** Returns one run's results: loaded from its folder, or else measured now. Throws `Interrupted`. */
+export async function cachedRun(context: RunContext, request: RunRequest): Promise<CachedRun> {
+  const { requested, progress } = context;
   try {
-    const run = await prepareQuietly(request.scenario, working);
+    const run = await prepareQuietly(request.scenario);
     const key = keyOfRun(run, request.contestant.name);
     if (!requested.has(key)) requested.set(key, findOrMake(context, request, run, key));
     return await requested.get(key)!;
   } catch (error) {
-    progress.reportFailure(request.label);
+    if (!(error instanceof Interrupted)) progress.reportFailure(request.label);
     throw error;
   }
 }
 
-function findOrMake(
-  context: RunContext,
-  request: RunRequest,
-  run: PreparedRun,
-  key: string,
-): Promise<CachedRun | null> {
+function findOrMake(context: RunContext, request: RunRequest, run: PreparedRun, key: string): Promise<CachedRun> {
   const { components, progress, queue, fresh } = context;
   const { out, label } = request;
   const { manifest } = run;
@@ -75,14 +71,13 @@ function findOrMake(
     reuse: async (stored) => report(stored, 'cached'),
     async make(save) {
       const made = await measure(context, cell);
-      if (made === null) return null;
       await save(made);
       return report(made, made.record.tookMs);
     },
   });
 }
 
-async function measure({ components, queue, hosts }: RunContext, cell: Cell): Promise<StoredRun<ComparedRun> | null> {
+async function measure({ components, queue, hosts }: RunContext, cell: Cell): Promise<StoredRun<ComparedRun>> {
   const { clock } = components;
   const fromMs = clock.nowMs();
   // Give the run its own signal, so that its listeners are released when it finishes.
@@ -97,8 +92,9 @@ async function measure({ components, queue, hosts }: RunContext, cell: Cell): Pr
     interrupt.abort();
     await count?.end();
   });
+  if (result === null) throw new Interrupted();
   const identity = { seed: cell.run.manifest.seed, tookMs: clock.nowMs() - fromMs };
-  return result && { folder: result.folder, record: { ...identity, ...result.measures } };
+  return { folder: result.folder, record: { ...identity, ...result.measures } };
 }
 
 function resultText({ total, replicas, seconds, bytes }: ComparedRun, { target }: Manifest): string {
@@ -107,8 +103,15 @@ function resultText({ total, replicas, seconds, bytes }: ComparedRun, { target }
 }
 
 /** Prepares a run without notes on its initial weights and its ignored settings, which the caller reports once. */
-export async function prepareQuietly(scenario: Scenario, working: string): Promise<PreparedRun> {
+export async function prepareQuietly(scenario: Scenario): Promise<PreparedRun> {
+  const working = process.cwd();
   return { ...(await prepareScenario(scenario, working, await startFileOf(scenario, working, () => {}))), ignored: [] };
+}
+
+/** Throws CONFIG_INVALID if the run has no target. */
+export function loggedTargetOf({ manifest }: PreparedRun): LoggedTarget & { readonly metric: MetricName } {
+  const { metric, value } = requireTarget(manifest);
+  return { metric, value, better: metrics[metric] };
 }
 
 /** Hashes everything that determines a run, including its data files, and the machines and links of a simulation. */

@@ -18,7 +18,6 @@ export const comparedRunSchema = z.object({
   /** The time before the first step, which `seconds` excludes. */
   loadingSeconds: measured,
   bytes: measured,
-  samples: measured,
   /** The samples after which the dense weights met the target. */
   denseSamples: measured,
   /** The median score across peers, in the target's metric. */
@@ -56,7 +55,6 @@ export function measuresOf(outcome: ScenarioOutcome, manifest: Manifest, sentBy:
     seconds,
     loadingSeconds: summary.startupSeconds,
     bytes: sentBy === null || seconds === null ? summary.bytes.sentToTarget : sentBy(metrics.converged!.atMs),
-    samples: summary.samplesToTarget,
     denseSamples: metrics.denseConverged?.swarmSamples ?? summary.samplesToTarget,
     finalScore: summary.finalScore?.median ?? null,
     samplesPerSecond: summary.samplesPerSecond,

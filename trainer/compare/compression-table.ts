@@ -1,20 +1,8 @@
 import { formatBytes, formatCount, formatPercent, formatSeconds } from '../../src/support/format.ts';
 import type { CompressionComparison } from './compression.ts';
 
-/** A compression comparison as formatted text, for a terminal or a page. */
-export interface CompressionTable {
-  readonly caption: string;
-  /** The first row is the header. */
-  readonly rows: readonly (readonly string[])[];
-  readonly notes: readonly string[];
-}
-
-export function compressionTable({
-  unpruned,
-  unprunedLoss,
-  methods,
-  diverged,
-}: CompressionComparison): CompressionTable {
+/** Formats a compression comparison. The first row is the header. */
+export function compressionTable({ unpruned, unprunedLoss, methods, diverged }: CompressionComparison) {
   const sources = methods.flatMap(({ name, published }) =>
     published ? `Published for ${name}: ${published.source}.` : [],
   );

@@ -34,18 +34,12 @@ const published: Readonly<Record<string, Readonly<Record<string, Published>>>> =
 };
 
 /** The result of one compression method. */
-export interface CompressionResult {
+export interface CompressionResult extends Omit<TrainedModel, 'container' | 'denseBytes'> {
   readonly name: string;
   /** The median size of the peers' model files. */
   readonly bytes: number;
   /** The float32 size of the uncompressed model divided by `bytes`. */
   readonly ratio: number;
-  /** The accuracy of the saved model on the whole test set, or null if the task has no accuracy. */
-  readonly accuracy: number | null;
-  readonly loss: number | null;
-  /** The multiply-adds per sample, counting only nonzero weights. */
-  readonly multiplyAdds: number;
-  readonly seconds: number;
   readonly published: Published | null;
 }
 
@@ -66,23 +60,22 @@ export interface CompressionInit {
   readonly methods: readonly string[];
   /** The folder that holds all runs. */
   readonly folder: string;
-  readonly working: string;
 }
 
 /**
  * Trains a model once without compression and once per method, reusing any runs already in the folder. Methods that
- * differ only in their entropy coder share one run. Returns null if interrupted. Errors from failed runs propagate,
+ * differ only in their entropy coder share one run. Throws `Interrupted` and the errors of failed runs,
  * except that a diverged method is listed in the result.
  */
 export async function compareCompression(
   components: ScenarioComponents,
-  { network, scenario, methods, folder, working }: CompressionInit,
-): Promise<CompressionComparison | null> {
+  { network, scenario, methods, folder }: CompressionInit,
+): Promise<CompressionComparison> {
   /** Trained models, keyed by every setting that affects training. */
   const trained = new Map<string, TrainedModel>();
   /** The float32 size of the uncompressed model. It is the baseline even for structures with fewer parameters. */
   let wholeBytes: number | undefined;
-  const resultOf = async (name: string, changed: Scenario): Promise<CompressionResult | null> => {
+  const resultOf = async (name: string, changed: Scenario): Promise<CompressionResult> => {
     const { coder, ...learning } = changed.compression;
     // Evaluate only at the end, because only the final score is shown.
     const everySamples = changed.evaluation.everySamples ?? changed.limits.samples;
@@ -93,9 +86,7 @@ export async function compareCompression(
       evaluation: { ...changed.evaluation, everySamples },
     };
     const key = JSON.stringify(prepared);
-    const paths = { out: join(folder, name), working };
-    const made = trained.get(key) ?? (await trainedModel(components, prepared, paths));
-    if (made === null) return null;
+    const made = trained.get(key) ?? (await trainedModel(components, prepared, join(folder, name)));
     trained.set(key, made);
     const { container, denseBytes, ...measures } = made;
     wholeBytes ??= denseBytes;
@@ -119,14 +110,11 @@ export async function compareCompression(
     compression: { ...compression, enabled: false, goal: undefined },
     training: { ...training, l1: 0 },
   });
-  if (whole === null) return null;
   const results: CompressionResult[] = [];
   const diverged: string[] = [];
   for (const name of methods) {
     try {
-      const result = await resultOf(name, withMethod(scenario, name));
-      if (result === null) return null;
-      results.push(result);
+      results.push(await resultOf(name, withMethod(scenario, name)));
     } catch (error) {
       if (!isFailure(error, 'TRAINING_DIVERGED')) throw error;
       components.progress.write(`${name}: diverged\n`);

@@ -13,7 +13,7 @@ export interface Contestant {
   /** Whether a field, such as `exchange.density`, can affect it. */
   takes(path: string): boolean;
   /** Adapts a scenario to this system. It removes the settings that the system has no use for. */
-  prepare(scenario: Scenario, workingFolder: string): Scenario | Promise<Scenario>;
+  prepare(scenario: Scenario): Scenario | Promise<Scenario>;
 }
 
 export function strategyContestant(strategy: StrategyName): Contestant {
@@ -32,9 +32,9 @@ export function strategyContestant(strategy: StrategyName): Contestant {
 const oneMachine: Contestant = {
   name: ONE_MACHINE,
   takes: (path) => !/^(exchange\.(?!latticeBits$)|simulation\.(links\.|faults$))/.test(path),
-  async prepare(scenario, workingFolder) {
+  async prepare(scenario) {
     const { data, exchange, limits, simulation } = scenario;
-    const placed = await resolveDataPaths(scenario, workingFolder);
+    const placed = await resolveDataPaths(scenario, process.cwd());
     const paths = await privateDataFolders({ data: placed, peers: scenario.peers });
     const step = { ...simulation.step, slowness: Math.min(...[simulation.step.slowness].flat()) };
     const unsplit = { labelsPerPeer: null, dirichlet: undefined, sizes: undefined, weighting: undefined };

@@ -13,6 +13,7 @@ import { type IgnoredSettings, ignoredSettings } from '../resolver/ignored-setti
 import { parseOverride } from '../resolver/overrides.ts';
 import { type ScenarioOverrides, scenarioWithEpochs } from '../run/scenario-of.ts';
 import type { Contestant } from './contestants.ts';
+import { RATE } from './strategy-ranges.ts';
 
 export interface EntryConditions {
   readonly mode: 'simulated' | 'real' | 'hosts';
@@ -41,82 +42,70 @@ export interface Entry {
 }
 
 /** A scenario with one number of peers, from which each system's is derived. */
-export class ComparedScenario {
+export interface ComparedScenario {
   /** Without any system's own overrides. */
   readonly common: Scenario;
   /** Null if the scenario's limit counts samples. */
   readonly samplesPerEpoch: number | null;
-  readonly #resolve: (own: readonly string[]) => Promise<Scenario>;
-  readonly #set: readonly string[];
+  /** The assignments for all systems. */
+  readonly set: readonly string[];
+  /** Returns the scenario with more assignments. */
+  resolve(own: readonly string[]): Promise<Scenario>;
+}
 
-  private constructor(
-    common: Scenario,
-    epochs: number | undefined,
-    set: readonly string[],
-    resolve: (own: readonly string[]) => Promise<Scenario>,
-  ) {
-    this.common = common;
-    this.samplesPerEpoch = epochs === undefined ? null : common.limits.samples / epochs;
-    this.#set = set;
-    this.#resolve = resolve;
-  }
+/** Throws like `scenarioOf`. */
+export async function openCompared(
+  source: ScenarioDefinition | string,
+  { set = [], ...flags }: ScenarioOverrides,
+): Promise<ComparedScenario> {
+  const read = (own: readonly string[]) => scenarioWithEpochs(source, { ...flags, set: [...set, ...own] });
+  const written = await read([]);
+  // All seeds get the data of the first, so that they have one test set and one set of columns.
+  const isSeeded = dependsOnSeed(written.data, await openScenarioData(written, process.cwd()));
+  const finish = (scenario: Scenario) => {
+    const data = isSeeded ? { ...scenario.data, seed: scenario.data.seed ?? scenario.seed } : scenario.data;
+    return withEpochsAsSamples({ ...scenario, data }, process.cwd());
+  };
+  const resolved = new Map<string, Promise<Scenario>>();
+  const resolve = (own: readonly string[]) => {
+    const key = JSON.stringify(own);
+    if (!resolved.has(key)) resolved.set(key, read(own).then(finish));
+    return resolved.get(key)!;
+  };
+  const common = await finish(written);
+  const { epochs } = written.limits;
+  return { common, samplesPerEpoch: epochs === undefined ? null : common.limits.samples / epochs, set, resolve };
+}
 
-  /** Throws like `scenarioOf`. */
-  static async open(
-    source: ScenarioDefinition | string,
-    { set = [], ...flags }: ScenarioOverrides,
-  ): Promise<ComparedScenario> {
-    const read = (own: readonly string[]) => scenarioWithEpochs(source, { ...flags, set: [...set, ...own] });
-    const written = await read([]);
-    // All seeds get the data of the first, so that they have one test set and one set of columns.
-    const isSeeded = dependsOnSeed(written.data, await openScenarioData(written, process.cwd()));
-    const finish = (scenario: Scenario) => {
-      const data = isSeeded ? { ...scenario.data, seed: scenario.data.seed ?? scenario.seed } : scenario.data;
-      return withEpochsAsSamples({ ...scenario, data }, process.cwd());
-    };
-    const resolved = new Map<string, Promise<Scenario>>();
-    const resolve = (own: readonly string[]) => {
-      const key = JSON.stringify(own);
-      if (!resolved.has(key)) resolved.set(key, read(own).then(finish));
-      return resolved.get(key)!;
-    };
-    return new ComparedScenario(await finish(written), written.limits.epochs, set, resolve);
-  }
-
-  async entryOf(
-    contestant: Contestant,
-    variant: Variant,
-    conditions: EntryConditions,
-    isDeferred: boolean,
-  ): Promise<Entry> {
-    const { name } = contestant;
-    const scoped = assignmentTexts(variant.own);
-    // Only `partial` has defaults that depend on the data.
-    const texts = [`exchange.strategy=${name === 'partial' ? name : 'adaptive'}`, ...scoped];
-    const own = await this.#resolve(texts);
-    const scenarioWith = async (tuned: ParameterValues) =>
-      underConditions(await this.#resolve([...texts, ...assignmentTexts(tuned)]), this.common, conditions);
-    const scenario = underConditions(own, this.common, conditions);
-    const prepared = await contestant.prepare(scenario, process.cwd());
-    // One machine is expected to differ from the common settings.
-    const common = name === ONE_MACHINE ? [] : this.#set.filter((text) => fieldOf(text) !== 'exchange.strategy');
-    const replaced = [...common, ...scoped].filter((text) => isReplaced(text, prepared, conditions)).map(fieldOf);
-    const unsimulated = conditions.mode === 'simulated' ? prepared : { ...prepared, simulation: own.simulation };
-    const found = ignoredSettings(unsimulated);
-    const others = [...new Set(replaced)].filter((field) => !found.some((each) => covers(each, field)));
-    const ignored = others.length === 0 ? found : [...found, { fields: others, reason: 'in this comparison' }];
-    const overrides = scoped.filter((text) => !ignored.some((each) => covers(each, fieldOf(text))));
-    return {
-      name: variantName(name, variant),
-      contestant,
-      variant,
-      scenario,
-      scenarioWith,
-      overrides,
-      ignored,
-      isDeferred,
-    };
-  }
+export async function entryOf(
+  { common, set, resolve }: ComparedScenario,
+  { contestant, variant, isDeferred }: Pick<Entry, 'contestant' | 'variant' | 'isDeferred'>,
+  conditions: EntryConditions,
+): Promise<Entry> {
+  const { name } = contestant;
+  const scoped = assignmentTexts(variant.own);
+  // Only `partial` has defaults that depend on the data.
+  const texts = [`exchange.strategy=${name === 'partial' ? name : 'adaptive'}`, ...scoped];
+  const own = await resolve(texts);
+  const scenarioWith = async (tuned: ParameterValues) => {
+    // Unless the user has asked for that, the rate is not assigned, because a table would lose its other defaults.
+    const { [RATE]: rate, ...others } = tuned;
+    const resolved = await resolve([...texts, ...assignmentTexts(RATE in variant.ranges ? tuned : others)]);
+    const training = { ...resolved.training, learningRate: Number(rate ?? resolved.training.learningRate) };
+    return underConditions({ ...resolved, training }, common, conditions);
+  };
+  const scenario = underConditions(own, common, conditions);
+  const prepared = await contestant.prepare(scenario);
+  // One machine is expected to differ from the common settings.
+  const shared = name === ONE_MACHINE ? [] : set.filter((text) => fieldOf(text) !== 'exchange.strategy');
+  const replaced = [...shared, ...scoped].filter((text) => isReplaced(text, prepared, conditions)).map(fieldOf);
+  const unsimulated = conditions.mode === 'simulated' ? prepared : { ...prepared, simulation: own.simulation };
+  const found = ignoredSettings(unsimulated);
+  const others = [...new Set(replaced)].filter((field) => !found.some((each) => covers(each, field)));
+  const ignored = others.length === 0 ? found : [...found, { fields: others, reason: 'in this comparison' }];
+  const overrides = scoped.filter((text) => !ignored.some((each) => covers(each, fieldOf(text))));
+  const row = variantName(name, variant);
+  return { name: row, contestant, variant, scenario, scenarioWith, overrides, ignored, isDeferred };
 }
 
 /** Returns the field that an assignment sets. */

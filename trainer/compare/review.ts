@@ -66,8 +66,6 @@ export interface ReviewInit {
   readonly conditions: Conditions;
   readonly entries: readonly Entry[];
   readonly target: LoggedTarget;
-  /** The names of the systems whose learning rates are tuned. */
-  readonly tuned: ReadonlySet<string>;
   /** By strategy, the paths of the parameters that `--tune` has left alone, because they have no range. */
   readonly untuned: ReadonlyMap<string, readonly string[]>;
   /** See `SystemResult`. */
@@ -81,7 +79,7 @@ export function reviewOf(measured: readonly MeasuredSystem<TrainerRun>[], init: 
   const entries = init.entries.filter((entry) => measured.some(({ name }) => name === entry.name));
   const alone = entries.filter(({ contestant }) => contestant.name === ONE_MACHINE);
   const isSet = alone.some(({ variant }) => RATE in variant.own);
-  const isTuned = measured.some(({ name, isBaseline }) => isBaseline && init.tuned.has(name));
+  const isTuned = measured.some((system) => system.isBaseline && hasTunedRate(system));
   const doubts = [...oversizeDoubts(rows), ...baselineDoubts(rows, { isTuned, isSet })];
   const oversized = doubts.length > 0 ? [] : oversizeTexts(rows).map((text) => `The score is met, but ${text}.`);
   return {
@@ -92,10 +90,12 @@ export function reviewOf(measured: readonly MeasuredSystem<TrainerRun>[], init: 
   };
 }
 
-function resultOf(
-  { system: { name }, results, seconds }: Row<TrainerRun>,
-  { tuned, settings }: ReviewInit,
-): SystemResult {
+function hasTunedRate({ tunings }: MeasuredSystem): boolean {
+  return tunings.some(({ ranges }) => RATE in ranges);
+}
+
+function resultOf({ system, results, seconds }: Row<TrainerRun>, { settings }: ReviewInit): SystemResult {
+  const { name } = system;
   const mean = (estimate: Estimate | null): Mean | null => estimate && { mean: estimate.mean };
   const given = Object.entries(results[0]!.run.tuned ?? {}).reduce(
     (changed, [path, value]) => assign(changed, path.split('.'), value),
@@ -104,7 +104,7 @@ function resultOf(
   const learningRate = results[0]!.run.learningRate!;
   return {
     name,
-    ...(tuned.has(name) && { tunedRate: learningRate }),
+    ...(hasTunedRate(system) && { tunedRate: learningRate }),
     runs: results.length,
     missed: results.filter((result) => result.seconds === null).length,
     timeToTargetSeconds: seconds,
@@ -125,7 +125,7 @@ function ignoredWarnings(entries: readonly Entry[]): string[] {
   });
 }
 
-function notesOn(rows: readonly Row<TrainerRun>[], { conditions, entries, tuned, untuned }: ReviewInit): string[] {
+function notesOn(rows: readonly Row<TrainerRun>[], { conditions, entries, untuned }: ReviewInit): string[] {
   const settings = entries.flatMap(({ contestant, variant, overrides }) => {
     const fixed = overrides.filter((text) => !(fieldOf(text) in variant.swept));
     return fixed.length > 0 ? `The settings of ${contestant.name} are ${formatList(fixed)}.` : [];
@@ -133,17 +133,12 @@ function notesOn(rows: readonly Row<TrainerRun>[], { conditions, entries, tuned,
   const notes = [...new Set(settings)];
   // A swarm has one rate for all of its replicas.
   const rates = rows
-    .filter(({ system }) => tuned.has(system.name))
+    .filter(({ system }) => hasTunedRate(system))
     .map(
       ({ name, system, results }) => `${results[0]!.run.learningRate} for ${system.isBaseline ? name : system.name}`,
     );
   if (rates.length > 0) notes.push(`These learning rates were tuned: ${formatList([...new Set(rates)])}.`);
-  if (
-    entries.some(
-      ({ name, contestant, variant }) =>
-        !tuned.has(name) && !(RATE in variant.swept) && contestant.name !== ONE_MACHINE,
-    )
-  )
+  if (rows.some(({ system }) => !(system.isBaseline || hasTunedRate(system) || system.swept?.[RATE] !== undefined)))
     notes.push("The swarms' learning rates were not tuned; --tune gives each strategy its own.");
   for (const [name, paths] of untuned)
     notes.push(

@@ -1,22 +1,18 @@
 import { join } from 'node:path';
 import { ONE_MACHINE, type Setting, type System, type TrialPlan } from '../../runner/compare/comparison.ts';
-import { inSequence, type RunTasks } from '../../runner/compare/tasks.ts';
+import { inSequence } from '../../runner/compare/tasks.ts';
 import { cornersOf, withRanges } from '../../runner/compare/variants.ts';
-import type { LoggedTarget } from '../../src/config/metrics.ts';
-import { metrics } from '../../src/config/metrics.ts';
 import { withoutSource } from '../../src/methods/method-code.ts';
 import { budgetOf, describeBudget } from '../compression/model/budget.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
-import { requireTarget } from '../resolver/task.ts';
 import type { PreparedRun } from '../run/prepared-run.ts';
-import { prepareQuietly, type RunContext } from './cached-run.ts';
+import { loggedTargetOf, prepareQuietly, type RunContext } from './cached-run.ts';
 import type { ComparedScenario, Entry, EntryConditions } from './entries.ts';
-import type { SystemSettings } from './review.ts';
-import { reviewOf, type TrainerResults } from './review.ts';
+import { reviewOf, type SystemSettings, type TrainerResults } from './review.ts';
 import { exchangeBounds, exchangeRanges, RATE, rateRanges, unrangedParameters } from './strategy-ranges.ts';
 import type { TrainerRun } from './trainer-run.ts';
-import { TrainerRunner } from './trainer-runner.ts';
+import { trainerRunner } from './trainer-runner.ts';
 
 /** The most seeds on which the learning rate of one machine is tuned by default. */
 const TUNING_SEEDS = 3;
@@ -35,35 +31,33 @@ export interface TrainerSettingInit {
   /** Whether to tune every system's own parameters, or none. By default, only the learning rate of one machine is tuned. */
   readonly tune: boolean | undefined;
   readonly trials: number;
-  readonly runTasks: RunTasks;
 }
 
 export async function trainerSetting(
   context: RunContext,
   init: TrainerSettingInit,
 ): Promise<Setting<TrainerRun, TrainerResults>> {
-  const { compared, entries, plan, tune, trials, runTasks } = init;
+  const { compared, entries, plan, tune, trials } = init;
   const { common, samplesPerEpoch } = compared;
   const { link, step, mode } = init.conditions;
-  const run = await prepareQuietly(common, context.working);
-  const { metric, value } = requireTarget(run.manifest);
-  const target: LoggedTarget = { metric, value, better: metrics[metric] };
+  const run = await prepareQuietly(common);
+  const target = loggedTargetOf(run);
   const lengthUnit = samplesPerEpoch === null ? 'samples' : 'epochs';
-  const tuned = new Set<string>();
+  const favoredSeeds = Math.min(TUNING_SEEDS, plan.seeds ?? TUNING_SEEDS);
   const untuned = new Map<string, string[]>();
+  const settings = new Map<string, SystemSettings>();
   const systemOf = async (entry: Entry): Promise<System<TrainerRun>> => {
     const { name, contestant, variant, scenario, scenarioWith, isDeferred } = entry;
     const isBaseline = contestant.name === ONE_MACHINE;
-    const prepare = async (values: Scenario) => contestant.prepare(values, context.working);
     const hasRanges = Object.keys(variant.ranges).length > 0;
     for (const corner of hasRanges ? cornersOf(variant) : [])
-      await prepareQuietly(await scenarioWith(corner).then(prepare), context.working);
-    const prepared = await prepare(scenario);
-    const tunesRate = tune ?? isBaseline;
-    const own = { ...(tunesRate && rateRanges(prepared)), ...(tune && exchangeRanges(prepared)) };
-    const hasDefaultTuning = tunesRate && !tune && !hasRanges && !(RATE in variant.own);
-    const { ranges } = withRanges(variant, hasDefaultTuning ? {} : own, exchangeBounds(prepared));
-    if (hasDefaultTuning || RATE in ranges) tuned.add(name);
+      await prepareQuietly(await scenarioWith(corner).then(contestant.prepare));
+    const prepared = await contestant.prepare(scenario);
+    settings.set(name, settingsOf(await prepareQuietly(prepared)));
+    const own = { ...((tune ?? isBaseline) && rateRanges(prepared)), ...(tune && exchangeRanges(prepared)) };
+    // A rate that `--set` gives all systems is meant for the swarms.
+    const hasDefaultTuning = isBaseline && tune === undefined && !hasRanges && !(RATE in variant.own);
+    const ranges = hasDefaultTuning ? own : withRanges(variant, own, exchangeBounds(prepared)).ranges;
     const open = tune
       ? unrangedParameters(prepared).filter((path) => !(path in ranges || path in variant.parameters))
       : [];
@@ -76,32 +70,18 @@ export async function trainerSetting(
       contestant.name,
     );
     const prefix = init.isSweep ? [common.name, ...shape].filter(Boolean).join('-') : null;
-    // The compared seeds favor one machine.
-    const seeds = Array.from(
-      { length: Math.min(TUNING_SEEDS, plan.seeds ?? TUNING_SEEDS) },
-      (_, index) => (common.seed + index) % 2 ** 32,
-    );
-    const tuning = hasDefaultTuning ? { seeds, lengths: plan.lengths, runTasks } : null;
-    const shared = {
-      contestant,
-      out,
-      prefix,
-      target,
-      lengthUnit,
-      limitPerLength: samplesPerEpoch ?? 1,
-      tuning,
-      space: { ranges, trials },
-    } as const;
-    const runners = (
-      isBaseline ? singleReplicas(name, scenario, run.manifest) : [{ name, adapt: (same: Scenario) => same }]
-    ).map(
-      ({ name, adapt }) =>
-        new TrainerRunner(context, {
-          ...shared,
-          name,
-          scenario: adapt(scenario),
-          scenarioWith: (values) => scenarioWith(values).then(adapt),
-        }),
+    const space = { ranges, trials, ...(hasDefaultTuning && { favoredSeeds }) };
+    const shared = { contestant, out, prefix, target, limitPerLength: samplesPerEpoch ?? 1, space };
+    const kinds = isBaseline
+      ? singleReplicas(name, scenario, run.manifest)
+      : [{ name, adapt: (same: Scenario) => same }];
+    const runners = kinds.map(({ name, adapt }) =>
+      trainerRunner(context, {
+        ...shared,
+        name,
+        scenario: adapt(scenario),
+        scenarioWith: (values) => scenarioWith(values).then(adapt),
+      }),
     );
     return {
       name,
@@ -126,12 +106,6 @@ export async function trainerSetting(
     link: link?.name ?? null,
     step: step?.name ?? null,
   };
-  const settings = new Map<string, SystemSettings>();
-  for (const { name, contestant, scenario } of entries)
-    settings.set(
-      name,
-      settingsOf(await prepareQuietly(await contestant.prepare(scenario, context.working), context.working)),
-    );
   return {
     name: common.name,
     title: [common.name, peers, link && `${link.name} links`, step && `${step.name} per step`, mode]
@@ -142,7 +116,7 @@ export async function trainerSetting(
     lengthUnit,
     firstSeed: common.seed,
     systems: await inSequence(entries, systemOf),
-    review: (measured) => reviewOf(measured, { conditions, entries, plan, target, tuned, untuned, settings }),
+    review: (measured) => reviewOf(measured, { conditions, entries, plan, target, untuned, settings }),
   };
 }
 

@@ -1,4 +1,5 @@
-/** The ranges in which `--tune` starts to search for a system of the built-in trainer. */
+/** The ranges in which the tuning of the built-in trainer starts to search. */
+import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
 import { exchangeConfigOf } from '../../peer/strategies/exchange-settings.ts';
 import { strategies, strategyNamed } from '../../peer/strategies/registry.ts';
 import type { ParameterRanges } from '../../runner/compare/parameters.ts';
@@ -9,9 +10,9 @@ import type { Scenario } from '../resolver/define-scenario.ts';
 
 export const RATE = 'training.learningRate';
 /** The highest rate that a manifest accepts. */
-export const MAX_RATE = 100;
-/** A range reaches this factor below and above the scenario's value. Good rates differ more than other settings. */
-const REACH = { rate: 3, other: 2 };
+const MAX_RATE = 100;
+/** A range reaches this factor below and above the scenario's value. Good rates and plans differ more than other settings. */
+const REACH = { rate: 3, pinned: 4, other: 2 };
 
 /** The baselines whose parameters are tuned. A user's strategy names its own ranges. */
 const BASELINE_PARAMETERS: Readonly<Record<string, ParameterRanges>> = {
@@ -40,6 +41,15 @@ export function exchangeRanges({ exchange }: Scenario): ParameterRanges {
     ...(strategy.settable.includes('density') && { 'exchange.density': { ...around(density, REACH.other), max: 1 } }),
     ...BASELINE_PARAMETERS[exchange.strategy],
     ...Object.fromEntries(named),
+  };
+}
+
+/** Returns the ranges of `murmur tune`. Their bounds keep a round from outlasting a short run. */
+export function pinnedRanges({ localSteps, partitions, density }: ExchangeSetting): ParameterRanges {
+  return {
+    localSteps: { ...around(localSteps, REACH.pinned), isWhole: true, max: Math.max(32, localSteps) },
+    partitions: { ...around(partitions, REACH.pinned), isWhole: true, max: Math.max(8, partitions) },
+    density: { ...around(density, REACH.pinned), min: Math.min(0.002, density), max: 1 },
   };
 }
 

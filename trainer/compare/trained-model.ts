@@ -1,12 +1,13 @@
 import { join, relative } from 'node:path';
 import * as z from 'zod';
-import { KEY_CHARACTERS, RunCache, type StoredRun } from '../../runner/compare/run-cache.ts';
+import { KEY_CHARACTERS, RunCache } from '../../runner/compare/run-cache.ts';
+import { Interrupted } from '../../runner/compare/tasks.ts';
 import { withPlainWeights } from '../formats/interchange/plain-weights.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { openContainer } from '../machine/container-file.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
-import { runScenario, type ScenarioComponents, type ScenarioPaths } from '../run/run-scenario.ts';
+import { runScenario, type ScenarioComponents } from '../run/run-scenario.ts';
 import { keyOfRun, prepareQuietly } from './cached-run.ts';
 
 const schema = z.object({
@@ -27,52 +28,46 @@ export interface TrainedModel extends Omit<z.output<typeof schema>, 'file'> {
 }
 
 /**
- * Returns a scenario's saved model, reusing an earlier run in the folder or else training it now. Returns null if
- * interrupted. The error of a failed run propagates.
+ * Returns a scenario's saved model, reusing an earlier run in the folder or else training it now. Throws
+ * `Interrupted`, and the error of a failed run.
  */
 export async function trainedModel(
   components: ScenarioComponents,
   scenario: Scenario,
-  paths: ScenarioPaths,
-): Promise<TrainedModel | null> {
-  const key = keyOfRun(await prepareQuietly(scenario, paths.working), 'network');
-  const cache = new RunCache(paths.out, schema, { interrupt: components.interrupt });
+  out: string,
+): Promise<TrainedModel> {
+  const key = keyOfRun(await prepareQuietly(scenario), 'network');
+  const cache = new RunCache(out, schema, { interrupt: components.interrupt });
   return cache.findOrMake(key.slice(0, KEY_CHARACTERS), {
     key: () => key,
     async reuse({ folder, record: { file, ...measures } }) {
       return { container: await openContainer(join(folder, file)), ...measures };
     },
-    make: (save) => train(components, scenario, paths, save),
+    async make(save) {
+      const { clock } = components;
+      const paths = { out, working: process.cwd() };
+      const fromMs = clock.nowMs();
+      const { ending, summary, folder } = await runScenario(
+        { ...components, progress: { write() {} } },
+        scenario,
+        paths,
+      );
+      if (ending.kind === 'interrupted') throw new Interrupted();
+      if (ending.kind === 'failed') throw ending.error;
+      const peers = summary.peers.toSorted((one, other) => one.replicaBytes! - other.replicaBytes!);
+      const { file, denseBytes, loss } = peers[peers.length >> 1]!;
+      const container = await openContainer(file!);
+      const measures = {
+        accuracy: summary.finalAccuracy?.median ?? null,
+        loss,
+        multiplyAdds: multiplyAddsOf(container),
+        seconds: (clock.nowMs() - fromMs) / 1000,
+        denseBytes: denseBytes!,
+      };
+      await save({ folder, record: { file: relative(folder, file!), ...measures } });
+      return { container, ...measures };
+    },
   });
-}
-
-async function train(
-  components: ScenarioComponents,
-  scenario: Scenario,
-  paths: ScenarioPaths,
-  save: (stored: StoredRun<z.output<typeof schema>>) => Promise<void>,
-): Promise<TrainedModel | null> {
-  const { clock } = components;
-  const fromMs = clock.nowMs();
-  const { ending, summary, folder } = await runScenario(
-    { ...components, progress: { write: () => {} } },
-    scenario,
-    paths,
-  );
-  if (ending.kind === 'interrupted') return null;
-  if (ending.kind === 'failed') throw ending.error;
-  const peers = summary.peers.toSorted((one, other) => one.replicaBytes! - other.replicaBytes!);
-  const { file, denseBytes, loss } = peers[peers.length >> 1]!;
-  const container = await openContainer(file!);
-  const measures = {
-    accuracy: summary.finalAccuracy?.median ?? null,
-    loss,
-    multiplyAdds: multiplyAddsOf(container),
-    seconds: (clock.nowMs() - fromMs) / 1000,
-    denseBytes: denseBytes!,
-  };
-  await save({ folder, record: { file: relative(folder, file!), ...measures } });
-  return { container, ...measures };
 }
 
 /** Counts multiply-adds per sample. Each nonzero weight is used once per position of its layer's output. */

@@ -1,68 +1,75 @@
 import { join } from 'node:path';
-import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
 import { exchangeConfigOf } from '../../peer/strategies/exchange-settings.ts';
 import type { StrategyName } from '../../peer/strategies/registry.ts';
+import { shortfallOf } from '../../runner/compare/crossing.ts';
+import { type ParameterValues, parametersText } from '../../runner/compare/parameters.ts';
 import { Progress } from '../../runner/compare/progress.ts';
-import type { Goal } from '../../src/config/metrics.ts';
-import type { Manifest } from '../manifest.ts';
+import { coordinateSearch } from '../../runner/compare/tuning/coordinate-search.ts';
+import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
-import { requireTarget } from '../resolver/task.ts';
 import type { ScenarioComponents } from '../run/run-scenario.ts';
-import { cachedRun, prepareQuietly } from './cached-run.ts';
+import { cachedRun, loggedTargetOf, prepareQuietly } from './cached-run.ts';
 import type { ComparedRun } from './compared-run.ts';
 import { strategyContestant } from './contestants.ts';
-import { type ExchangeTrial, exchangeTrials, fastest } from './exchange-trials.ts';
 import { RunQueue } from './run-queue.ts';
+import { pinnedRanges } from './strategy-ranges.ts';
 
 export interface TuneExchangeInit {
   readonly scenario: Scenario;
+  /** How many settings to try besides the scenario's own. */
   readonly trials: number;
   /** The folder that holds all runs. */
   readonly folder: string;
-  /** The base folder for a relative `data.path`. */
-  readonly working: string;
 }
 
-export interface TunedExchange {
-  /** `partial` with the scenario's settings. */
-  readonly given: ExchangeTrial;
-  readonly best: ExchangeTrial;
-  /** The scenario's own run if its strategy is `adaptive`, which has no settings to search. Otherwise null. */
-  readonly adaptive: ComparedRun | null;
-  readonly target: Manifest['target'] & Goal;
-}
+/** A run, and the exchange settings that it has pinned. */
+export type ExchangeTrial = ComparedRun & { readonly setting: ParameterValues };
 
 /**
- * Simulates a scenario with different settings of `partial` to find the fastest. Returns null if interrupted. Runs
- * already in the folder are reused. Errors from `runScenario` and from failed runs propagate.
+ * Simulates a scenario with different settings of `partial` to find the fastest. Runs already in the folder are reused.
+ * Throws `Interrupted`, and the errors of failed runs.
  */
-export async function tuneExchange(
-  components: ScenarioComponents,
-  { scenario, trials, folder, working }: TuneExchangeInit,
-): Promise<TunedExchange | null> {
+export async function tuneExchange(components: ScenarioComponents, { scenario, trials, folder }: TuneExchangeInit) {
   const isAdaptive = scenario.exchange.strategy === 'adaptive';
   const progress = new Progress(components.progress);
-  progress.expectNext((isAdaptive ? 2 : 1) + trials);
   const queue = new RunQueue(1);
-  const context = { components, progress, queue, requested: new Map(), working, hosts: null };
-  const runWith = async (strategy: StrategyName, setting: Partial<ExchangeSetting>, label: string) => {
-    const contestant = strategyContestant(strategy);
-    const cell = { ...scenario, control: null, exchange: { ...scenario.exchange, ...setting, strategy } };
-    return cachedRun(context, { contestant, scenario: cell, out: join(folder, strategy), label });
-  };
-  const { manifest } = await prepareQuietly(scenario, working);
-  const target = { ...manifest.target, ...requireTarget(manifest) };
-  const { localSteps, partitions, density } = exchangeConfigOf({ ...scenario.exchange, strategy: 'partial' });
-  try {
-    const adaptive = isAdaptive ? await runWith('adaptive', {}, 'adaptive') : null;
-    if (isAdaptive && adaptive === null) return null;
-    const search = { metric: target.metric, trials, seed: scenario.seed };
-    const made = await exchangeTrials({ localSteps, partitions, density }, search, (setting) => {
-      const label = Object.entries(setting).map(([name, value]) => `${name} ${value}`);
-      return runWith('partial', setting, label.join(', '));
+  const context = { components, progress, queue, requested: new Map(), hosts: null };
+  let runsLeft = (isAdaptive ? 2 : 1) + trials;
+  progress.expect(() => runsLeft);
+  const runWith = async (strategy: StrategyName, setting: ParameterValues): Promise<ExchangeTrial> => {
+    const run = await cachedRun(context, {
+      contestant: strategyContestant(strategy),
+      scenario: { ...scenario, control: null, exchange: { ...scenario.exchange, ...setting, strategy } },
+      out: join(folder, strategy),
+      label: parametersText(setting) || strategy,
     });
-    return made && { given: made[0]!, best: fastest(made, target.metric), adaptive, target };
+    runsLeft--;
+    return { ...run, setting };
+  };
+  const target = loggedTargetOf(await prepareQuietly(scenario));
+  const { localSteps, partitions, density } = exchangeConfigOf({ ...scenario.exchange, strategy: 'partial' });
+  const own = { localSteps, partitions, density };
+  try {
+    // It has no settings to search.
+    const adaptive = isAdaptive ? await runWith('adaptive', {}) : null;
+    const given = await runWith('partial', own);
+    let best: ExchangeTrial | undefined;
+    await coordinateSearch({ ranges: pinnedRanges(own), trials: 1 + trials }, async (setting) => {
+      // The search starts at the scenario's own settings.
+      const trial = best === undefined ? given : await runWith('partial', setting);
+      if (best !== undefined && !isFaster(trial, best, target)) return isFaster(best, trial, target) ? 'worse' : 'same';
+      best = trial;
+      return 'better';
+    });
+    const keepsAdaptive = adaptive !== null && !isFaster(best!, adaptive, target);
+    return { given, best: best!, adaptive, keepsAdaptive, target };
   } finally {
     await queue.close();
   }
+}
+
+/** Whether `one` reached the target sooner than `other` or, if neither reached it, had the better final score. */
+function isFaster(one: ComparedRun, other: ComparedRun, target: LoggedTarget): boolean {
+  if (one.seconds !== null || other.seconds !== null) return (one.seconds ?? Infinity) < (other.seconds ?? Infinity);
+  return shortfallOf(one.finalScore, target) < shortfallOf(other.finalScore, target);
 }

@@ -14,13 +14,9 @@ import {
   ONE_MACHINE,
   type TrialPlan,
 } from '../../runner/compare/comparison.ts';
-import { ascending, orDefault } from '../../runner/compare/grid.ts';
-import { parseLinks } from '../../runner/compare/links.ts';
-import { DEFAULT_MINUTES } from '../../runner/compare/more-seeds.ts';
-import { parseSteps } from '../../runner/compare/step-times.ts';
-import { concurrently, inSequence } from '../../runner/compare/tasks.ts';
+import { ascending, gridOf, orDefault } from '../../runner/compare/grid.ts';
+import { inSequence } from '../../runner/compare/tasks.ts';
 import { MIN_RUNS_TO_TRIM } from '../../runner/compare/trimmed-mean.ts';
-import { DEFAULT_TRIALS } from '../../runner/compare/tuning/tune.ts';
 import { variantsOf } from '../../runner/compare/variants.ts';
 import type { Coding } from '../../src/config/simulation.ts';
 import { configError } from '../../src/support/errors.ts';
@@ -32,7 +28,7 @@ import type { ScenarioComponents } from '../run/run-scenario.ts';
 import type { ScenarioOverrides } from '../run/scenario-of.ts';
 import { prepareQuietly } from './cached-run.ts';
 import { type Contestant, strategyContestants } from './contestants.ts';
-import { ComparedScenario } from './entries.ts';
+import { type ComparedScenario, entryOf, openCompared } from './entries.ts';
 import { PeerHosts } from './peer-hosts.ts';
 import type { TrainerResults } from './review.ts';
 import { defaultJobs, RunQueue } from './run-queue.ts';
@@ -60,10 +56,8 @@ export async function trainerWorkload(
   sources: readonly (ScenarioDefinition | string)[],
   options: TrainerCompareOptions,
 ): Promise<TrainerComparison> {
-  const { mode = 'simulated', seeds = null, tune, coding, fresh = false, out = 'runs', seed, backend } = options;
-  const { trials = DEFAULT_TRIALS } = options;
-  const links = orDefault([...new Set(options.links)].flatMap(parseLinks));
-  const steps = orDefault([...new Set(options.steps)].flatMap(parseSteps));
+  const { mode = 'simulated', tune, coding, seed, backend } = options;
+  const { seeds, maxMinutes, trials, out, fresh, links, steps, listed } = gridOf(options);
   requireMode({ ...options, mode });
   if (sources.length === 0) throw configError('scenarios', 'the list is empty', 'pass at least one scenario');
   const assignments = parseAssignments({ schema: scenarioSchema, parse: parseOverride }, options.set);
@@ -71,7 +65,7 @@ export async function trainerWorkload(
   const scenarios: ComparedScenario[] = [];
   for (const source of sources)
     for (const peers of orDefault(ascending(options.peers)))
-      scenarios.push(await ComparedScenario.open(source, { ...overrides, peers: peers ?? undefined }));
+      scenarios.push(await openCompared(source, { ...overrides, peers: peers ?? undefined }));
   const commons = scenarios.map(({ common }) => common);
   const contestants = contestantsOf(options, commons);
   requireTakers(assignments, contestants);
@@ -80,22 +74,18 @@ export async function trainerWorkload(
   );
   const folder = join(out, `compare-${[...new Set(commons.map(({ name }) => name))].join('-')}`);
   const grid = scenarios.flatMap((compared) =>
-    links.flatMap((link) =>
-      steps.map((step) => ({
-        compared,
-        conditions: { mode, link, step, coding, hasLengths: Boolean(options.lengths?.length) },
-      })),
+    orDefault(links).flatMap((link) =>
+      steps.map((step) => ({ compared, conditions: { mode, link, step, coding, hasLengths: listed.length > 0 } })),
     ),
   );
   const plan: TrialPlan = {
     seeds,
-    lengths: options.lengths?.length ? ascending(options.lengths) : 'searched',
-    maxMinutes: options.maxMinutes ?? DEFAULT_MINUTES,
+    lengths: listed.length > 0 ? listed : 'searched',
+    maxMinutes,
     refines: true,
     skipsHopeless: seeds === null || seeds >= MIN_RUNS_TO_TRIM,
   };
-  const working = process.cwd();
-  const runs = await inSequence(commons, (scenario) => prepareQuietly(scenario, working));
+  const runs = await inSequence(commons, prepareQuietly);
   const jobs = options.jobs ?? Math.min(...runs.map(defaultJobs));
   const queue = new RunQueue(jobs);
   return {
@@ -108,29 +98,12 @@ export async function trainerWorkload(
       const interrupt = AbortSignal.any([components.interrupt, failed]);
       // Each run that is being made listens to it.
       setMaxListeners(0, interrupt);
-      const context = {
-        components: { ...components, interrupt },
-        progress,
-        queue,
-        requested: new Map(),
-        working,
-        fresh,
-      };
-      // A failure in one search reaches the others through `failed`.
-      const runTasks = mode === 'simulated' ? concurrently(new AbortController()) : inSequence;
-      const shared = {
-        plan,
-        folder,
-        tune,
-        trials,
-        runTasks,
-        hasPeers: options.peers !== undefined,
-        isSweep: grid.length > 1,
-      };
+      const context = { components: { ...components, interrupt }, progress, queue, requested: new Map(), fresh };
+      const shared = { plan, folder, tune, trials, hasPeers: options.peers !== undefined, isSweep: grid.length > 1 };
       for (const { compared, conditions } of grid) {
         const first = options.strategies === undefined ? [ONE_MACHINE, swarmStrategyOf(compared.common)] : null;
-        const entries = await inSequence(systems, ({ contestant, variant }) =>
-          compared.entryOf(contestant, variant, conditions, first?.includes(contestant.name) === false),
+        const entries = await inSequence(systems, (system) =>
+          entryOf(compared, { ...system, isDeferred: first?.includes(system.contestant.name) === false }, conditions),
         );
         const most = Math.max(...entries.map(({ scenario }) => scenario.peers));
         const hosts = mode === 'hosts' ? await PeerHosts.start(most, conditions.link) : null;

@@ -1,10 +1,11 @@
 /** Chooses the parameters of each trial, by changing one at a time. */
 import type { NumberRange, ParameterRange } from '../../../src/config/parameter-range.ts';
-import type { ParameterRanges, ParameterValue, ParameterValues } from '../parameters.ts';
+import type { SearchSpace } from '../comparison.ts';
+import type { ParameterValue, ParameterValues } from '../parameters.ts';
 import { middleOf, placeAt, spacedValues, valueAt } from './scale.ts';
 
 /** A step of 1 leads from the middle of a range to one of its ends. */
-const STEPS = { first: 1, smallest: 1 / 64, largest: 8 };
+const STEPS = { first: 1, settled: 1 / 8, smallest: 1 / 64, largest: 8 };
 
 /** How a trial has done against the best one before it. */
 export type Outcome = 'better' | 'worse' | 'same';
@@ -27,20 +28,23 @@ interface Coordinate {
   direction: 1 | -1;
 }
 
-/** Searches from the middle of the ranges, with exactly this many trials, unless the ranges have fewer points. */
-export function coordinateSearch(ranges: ParameterRanges, trials: number, contest: Contest): Promise<SearchResult> {
-  return new CoordinateSearch(ranges, trials, contest).run();
+/**
+ * Searches from the middle of the ranges, with exactly the space's trials, unless the ranges have fewer points. A favored system
+ * gets more until its steps are small.
+ */
+export function coordinateSearch(space: SearchSpace, contest: Contest): Promise<SearchResult> {
+  return new CoordinateSearch(space, contest).run();
 }
 
 class CoordinateSearch {
   readonly #coordinates: readonly Coordinate[];
-  readonly #trials: number;
+  readonly #space: SearchSpace;
   readonly #contest: Contest;
   readonly #tried = new Set<string>();
   #best: ParameterValues;
 
-  constructor(ranges: ParameterRanges, trials: number, contest: Contest) {
-    const entries = Object.entries(ranges);
+  constructor(space: SearchSpace, contest: Contest) {
+    const entries = Object.entries(space.ranges);
     this.#coordinates = entries.map(([path, range]) => ({
       path,
       range,
@@ -48,14 +52,13 @@ class CoordinateSearch {
       step: STEPS.first,
       direction: 1,
     }));
-    this.#trials = trials;
+    this.#space = space;
     this.#contest = contest;
     this.#best = Object.fromEntries(entries.map(([path, range]) => [path, middleOf(range)]));
   }
 
   async run(): Promise<SearchResult> {
     await this.#try(this.#best);
-    const isOpen = ({ step }: Coordinate) => step >= STEPS.smallest && step <= STEPS.largest;
     for (let isFirstPass = true; this.#trialsLeft > 0 && this.#coordinates.some(isOpen); isFirstPass = false) {
       for (const [index, coordinate] of this.#coordinates.entries()) {
         // The first pass keeps one trial for each later parameter.
@@ -114,11 +117,12 @@ class CoordinateSearch {
   *#grid([first, ...others]: readonly Coordinate[]): Generator<ParameterValues> {
     if (first === undefined) return yield {};
     for (const rest of this.#grid(others))
-      for (const value of spacedValues(first.range, this.#trials)) yield { [first.path]: value, ...rest };
+      for (const value of spacedValues(first.range, this.#space.trials)) yield { [first.path]: value, ...rest };
   }
 
   get #trialsLeft(): number {
-    return this.#trials - this.#tried.size;
+    const isUnsettled = this.#coordinates.some((each) => isOpen(each) && each.step > STEPS.settled);
+    return Math.max(this.#space.trials - this.#tried.size, this.#space.favoredSeeds && isUnsettled ? 1 : 0);
   }
 }
 
@@ -127,6 +131,10 @@ function hasNoEffect(coordinate: Coordinate): boolean {
   return (
     !coordinate.outcomes.includes('better') && isFlat({ ...coordinate, outcomes: coordinate.outcomes.slice(0, 2) })
   );
+}
+
+function isOpen({ step }: Coordinate): boolean {
+  return step >= STEPS.smallest && step <= STEPS.largest;
 }
 
 function isFlat({ outcomes }: Coordinate): boolean {

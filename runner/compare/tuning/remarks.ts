@@ -13,15 +13,15 @@ interface Span {
   readonly to: number;
 }
 
-export function tuningNotes(tunings: readonly NamedTuning[]): string[] {
-  if (tunings.length === 0) return [];
+export function tuningNotes(tunings: readonly NamedTuning[], firstSeed: number): string[] {
+  const heldOut = tunings.find(({ seed }) => seed !== firstSeed);
   const widened = tunings.flatMap((tuning) =>
     Object.entries(widenedRanges(tuning)).map(
       ([path, [low, high]]) => `${parameterName(path)} of ${tuning.name} to ${low}..${high}`,
     ),
   );
   return [
-    `The trials of the tuning had the seed ${tunings[0]!.seed}, which no measured run has.`,
+    ...(heldOut ? [`The trials of the tuning had the seed ${heldOut.seed}, which no measured run has.`] : []),
     ...(widened.length > 0 ? [`The tuning widened these ranges: ${formatList(widened)}.`] : []),
   ];
 }

@@ -1,16 +1,20 @@
 /** Finds the parameters with which a system reaches the target soonest. */
 import type { LoggedTarget } from '../../../src/config/metrics.ts';
 import { MurmurError } from '../../../src/support/errors.ts';
+import { sum } from '../../results/report/over-peers.ts';
 import type { LengthRange, Run, SearchSpace, Trial, TrialPlan, Tuning, TuningTrial } from '../comparison.ts';
 import { shortfallOf } from '../crossing.ts';
 import type { ParameterValues } from '../parameters.ts';
 import { runLengths, searchLengths } from '../seed-runs.ts';
+import { inSequence } from '../tasks.ts';
 import { coordinateSearch, type Outcome } from './coordinate-search.ts';
 import { type Lap, race, type Standing, standingOf } from './race.ts';
 
 export const DEFAULT_TRIALS = 8;
 /** Tuning adds this to the first seed, which leads far beyond the measured ones. */
 const SEED_OFFSET = 1_000_000;
+/** This many of the last trials, which are the nearest to the best one, compete with it on several seeds. */
+const FINALISTS = 4;
 const MINUTE_MS = 60_000;
 
 export interface TuningInit {
@@ -26,7 +30,7 @@ export interface TuningInit {
 /** A trial whose run fails loses. If all do, this throws the error of the first. */
 export async function tune(init: TuningInit): Promise<Tuning> {
   const { space, target } = init;
-  const seed = (init.firstSeed + SEED_OFFSET) % 2 ** 32;
+  const seed = (init.firstSeed + (space.favoredSeeds ? 0 : SEED_OFFSET)) % 2 ** 32;
   const trials: TuningTrial[] = [];
   const errors: MurmurError[] = [];
   const leaders: Standing[] = [];
@@ -68,7 +72,7 @@ export async function tune(init: TuningInit): Promise<Tuning> {
       return 'worse';
     }
   };
-  const { best, withoutEffect } = await coordinateSearch(space.ranges, space.trials, contest);
+  const { best, withoutEffect } = await coordinateSearch(space, contest);
   if (errors.length === trials.length) throw errors[0];
   const leader = leaders.at(-1);
   // Trials without a score say nothing about a parameter's effect.
@@ -76,10 +80,28 @@ export async function tune(init: TuningInit): Promise<Tuning> {
     ranges: space.ranges,
     seed,
     trials,
-    best,
+    best: leader && (space.favoredSeeds ?? 1) > 1 ? await bestOnAllSeeds(best, trials, leader.lap.length, init) : best,
     withoutEffect: leader ? withoutEffect : [],
     length: leader?.length ?? null,
   };
+}
+
+/** The best values of one seed are often close to instability, and fail with another seed. A tie goes to `best`. */
+async function bestOnAllSeeds(
+  best: ParameterValues,
+  trials: readonly TuningTrial[],
+  length: number | null,
+  { space, firstSeed, target, train }: TuningInit,
+): Promise<ParameterValues> {
+  const tried = trials.map(({ parameters }) => parameters);
+  const last = trials.filter(({ failure }) => failure === null).slice(-FINALISTS);
+  const finalists = [...new Set([best, ...last.map(({ parameters }) => parameters)])];
+  const seeds = Array.from({ length: space.favoredSeeds! }, (_, index) => (firstSeed + index) % 2 ** 32);
+  const shortfalls = await inSequence(finalists, async (tuned) => {
+    const runs = await inSequence(seeds, (seed) => train({ seed, length, tuned }, tried.indexOf(tuned) + 1));
+    return sum(runs.map((run) => lapOf(run, target).shortfall));
+  });
+  return finalists[shortfalls.indexOf(Math.min(...shortfalls))]!;
 }
 
 /** Measures a trial that has no other to race against. */

@@ -8,23 +8,26 @@ import { configError } from '../../../src/support/errors.ts';
 import { runOf, TARGET } from './comparisons.ts';
 
 /** The steps that a trial needs, and the seconds of each. Null if it diverges. */
-type Model<Key extends string> = (values: Record<Key, number>) => { steps: number; stepSeconds?: number } | null;
+type Model<Key extends string> = (
+  values: Record<Key, number>,
+  seed: number,
+) => { steps: number; stepSeconds?: number } | null;
 
 async function tuned<Key extends string>(
   ranges: ParameterRanges,
   model: Model<Key>,
-  { trials = 8, lengths = 'searched' as TrialPlan['lengths'] } = {},
+  { trials = 8, lengths = 'searched' as TrialPlan['lengths'], favoredSeeds = 0 } = {},
 ) {
   const seeds = new Set<number>();
   const tuning = await tune({
-    space: { ranges, trials },
+    space: { ranges, trials, favoredSeeds },
     target: TARGET,
     range: { shortest: 1, isWhole: true, own: null },
     plan: { lengths, maxMinutes: 30 },
     firstSeed: 1,
     async train(trial) {
       seeds.add(trial.seed);
-      const { steps, stepSeconds = 1 } = model(trial.tuned as Record<Key, number>) ?? { steps: null };
+      const { steps, stepSeconds = 1 } = model(trial.tuned as Record<Key, number>, trial.seed) ?? { steps: null };
       if (trial.length === null) return runOf(steps && steps * stepSeconds, {}, trial);
       const total = { seconds: 1 + trial.length * stepSeconds, bytes: 0, samples: 0 };
       const finalScore = steps && 1 + (steps / trial.length) ** 0.3;
@@ -43,6 +46,21 @@ test.each([0.0002, 0.001, 0.004, 0.01, 0.08])('finds a best value of %d, also be
   expect([tuning.trials.length, tuning.seeds, tuning.warnings]).toEqual([8, [1_000_001], []]);
   expect(Math.abs(Math.log(tuning.length! / 500))).toBeLessThan(0.1);
   expect('lr' in widenedRanges(tuning)).toBe(best !== 0.004);
+});
+
+test.each([0.0003, 0.004, 0.5, 3])(
+  'finds a learning rate of %d from 0.1, although high rates diverge',
+  async (best) => {
+    const model = ({ lr }: { lr: number }) => (lr > 5 * best ? null : { steps: 500 * bowl(lr, best) });
+    const tuning = await tuned({ lr: { low: 0.1 / 3, high: 0.3 } }, model, { favoredSeeds: 1 });
+    expect(Math.abs(Math.log((tuning.best['lr'] as number) / best))).toBeLessThan(Math.log(1.45));
+  },
+);
+
+test('on the measured seeds, avoids a value at which one of them diverges', async () => {
+  const model: Model<'lr'> = ({ lr }, seed) => (seed === 2 && lr > 0.003 ? null : { steps: 500 * bowl(lr, 0.0032) });
+  const { best, seeds } = await tuned(LR, model, { favoredSeeds: 3 });
+  expect([best, seeds]).toEqual([{ lr: 0.00237 }, [1, 2, 3]]);
 });
 
 test('ranks by time instead of by the score at one length, with about two runs per trial', async () => {

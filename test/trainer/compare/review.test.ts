@@ -24,7 +24,6 @@ test('the result has the keys that programs read, and counts misses', () => {
       plan: planOf(),
       entries: [],
       target: TARGET,
-      tuned: new Set(),
       untuned: new Map(),
       settings,
     }).json,
@@ -75,14 +74,15 @@ test.each([
   ],
   ['needs far more samples', false, {}, 40, /needs far more samples than a swarm/],
 ])('one machine that %s (tuned: %s) gives no speed-up', (_, isTuned, run, seconds, verdict) => {
-  const systems = [systemOf('one machine', { ...runOf(seconds), ...run }), systemOf('swarm', 10)];
+  const tuning = { name: 'one machine', seed: 1, trials: [], best: {}, length: null, withoutEffect: [] };
+  const tunings = isTuned ? [{ ...tuning, ranges: { 'training.learningRate': { choices: [0.4] } } }] : [];
+  const systems = [{ ...systemOf('one machine', { ...runOf(seconds), ...run }), tunings }, systemOf('swarm', 10)];
   const review = reviewOf(systems as unknown as MeasuredSystem<TrainerRun>[], {
     conditions: { scenario: 'digits', mode: 'simulated', peers: 4, link: null, step: null },
     ...{
       plan: planOf(),
       entries: [],
       target: TARGET,
-      tuned: new Set(isTuned ? ['one machine'] : []),
       untuned: new Map(),
       settings,
     },

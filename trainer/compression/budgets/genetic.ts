@@ -18,7 +18,7 @@ export const geneticSearch: BudgetSearch = {
     let best = await errorBoundSearch.search(problem);
     const lengths = tensors.map((choices) => choices.length);
     // Fitness is the size in bytes, with a penalty for exceeding the allowed loss. Lower is better.
-    const population = new Population<number>(lengths, random, (one, other) => one < other);
+    const population = new Population(lengths, random);
     population.add(best, bytesOf(problem, best));
     for (let trial = 0, skipped = 0; trial < trials && skipped < MAX_SKIPPED;) {
       const places = population.child();
