@@ -77,8 +77,8 @@ export interface SearchSpace {
   readonly ranges: ParameterRanges;
   readonly trials: number;
   /**
-   * Favors a system: it is tuned on this many of the measured seeds, and gets more trials if it starts far from its best
-   * values. Its parameters must not change the time of a step.
+   * Favors a system: it is tuned on this many of the measured seeds, with more runs per trial, and more trials if it starts far
+   * from its best values. Its parameters must not change the time of a step.
    */
   readonly favoredSeeds?: number;
 }

@@ -36,6 +36,8 @@ export interface Track {
   run(length: number | null): Promise<Lap>;
   /** Returns the nearest length that a run may have. */
   round(length: number): number;
+  /** Whether a trial that meets the target always gets a shorter run. Scores that have leveled off hide which is faster. */
+  readonly isThorough: boolean;
 }
 
 export function standingOf(laps: readonly Lap[]): Standing {
@@ -53,10 +55,11 @@ export function standingOf(laps: readonly Lap[]): Standing {
 export async function race(track: Track, best: Standing): Promise<Outcome> {
   const laps = [await track.run(best.lap.length)];
   const first = laps[0]!;
-  if (isSame(first, best.lap)) return 'same';
+  const mayEnd = !track.isThorough || first.shortfall > 0;
+  if (mayEnd && isSame(first, best.lap)) return 'same';
   const isBeaten =
     first.shortfall >= best.lap.shortfall && (best.seconds === null || first.seconds >= best.lap.seconds);
-  if (isBeaten || !Number.isFinite(first.shortfall)) return 'worse';
+  if ((mayEnd && isBeaten) || !Number.isFinite(first.shortfall)) return 'worse';
   while (first.length !== null) {
     const wanted = nextLength(laps, best);
     const length = wanted === null ? null : track.round(wanted);

@@ -57,6 +57,7 @@ export async function tune(init: TuningInit): Promise<Tuning> {
       const track = {
         run: async (length: number | null) => lapOf(await train(length), target),
         round: (length: number) => allowedLength(length, init),
+        isThorough: Boolean(space.favoredSeeds) && init.plan.lengths === 'searched',
       };
       const raced = best && (await race(track, best));
       const counted = raced ? runs : await runAlone(train, init);
