@@ -50,8 +50,3 @@ export class Journal {
     rmSync(this.path, { force: true });
   }
 }
-
-/** Reads a list with one name of an outcome per line, and comments. */
-export function namesIn(path: string): string[] {
-  return readFileSync(path, 'utf8').match(/^[^#\s].*/gm) ?? [];
-}

@@ -4,8 +4,8 @@ import { resolve } from 'node:path';
 import { Argument, program } from 'commander';
 import { backendInstallation, NO_BACKEND_ENV, TENSORFLOW_ENV, WEBGPU_ENV } from './backends.ts';
 import { buildIfNeeded } from './build.ts';
-import { type Lane, npmScript, succeeds } from './commands.ts';
-import { Journal, namesIn } from './journal.ts';
+import { type Command, type Lane, npmScript, succeeds } from './commands.ts';
+import { Journal } from './journal.ts';
 import { GPU_SUITE, needsPython, PYTHON, PYTHON_LINTERS, pytest, pythonInstallation, RELEASE } from './python.ts';
 import { filterOf, SUITES, type Suite } from './suites.ts';
 import { cpuTimesOf, summaryOf } from './summary.ts';
@@ -15,7 +15,6 @@ interface Flags {
   readonly allowSkips: boolean;
   readonly skipPython: boolean;
   readonly shard?: string;
-  readonly leaveOut?: string;
 }
 
 const PRINTED_CPU_TIMES = 20;
@@ -27,7 +26,6 @@ const flags = program
   .option('--allow-skips', 'skip the tests that this machine cannot run, instead of failing', false)
   .option('--skip-python', 'leave out the suites that need Python', false)
   .option('--shard <index/count>', 'run only this part of the slow suite')
-  .option('--leave-out <list>', 'skip the files in a list such as .ci/left-out')
   .parse()
   .opts<Flags>();
 const names: string[] = program.processedArgs[0];
@@ -39,8 +37,6 @@ const { shard } = flags;
 const journal = new Journal(resolve('.cache/test-runs', `${suites.join('-')}.jsonl`));
 if (flags.resume) journal.keepPassed();
 else journal.clear();
-for (const name of flags.leaveOut ? namesIn(flags.leaveOut) : [])
-  journal.add({ name, passed: 0, skipped: 1, failures: [] });
 
 Object.assign(process.env, NO_BACKEND_ENV, {
   MURMUR_PYTHON: PYTHON,
@@ -71,9 +67,9 @@ function projects(...names: readonly string[]): Lane {
 const onlyIn = (suite: Suite, lane: Lane): Lane => (suites.includes(suite) ? lane : []);
 
 /** Runs lanes side by side, and returns whether all their commands have succeeded. */
-async function run(...lanes: readonly Lane[]): Promise<boolean> {
+async function run(...lanes: readonly Iterable<Command>[]): Promise<boolean> {
   let hasFailed = false;
-  const runLane = async (lane: Lane) => {
+  const runLane = async (lane: Iterable<Command>) => {
     for (const command of lane) {
       const failures = (await succeeds(command)) ? [] : ['see its output above'];
       journal.add({ name: command.name, passed: 0, skipped: 0, failures });
@@ -86,26 +82,26 @@ async function run(...lanes: readonly Lane[]): Promise<boolean> {
 
 if (await run(buildIfNeeded(), pythonInstallation(suites))) {
   // The release rewrites the bundles of the Python package, so no test can run beside it.
-  await run(journal.names().has(RELEASE.name) ? [] : onlyIn('registries', [RELEASE]), [
-    ...backendInstallation(suites),
-    ...onlyIn('python', PYTHON_LINTERS),
-  ]);
-  // Peers that are starved of processor time would never fill the slow links of the tests that wait.
+  await run(journal.names().has(RELEASE.name) ? [] : onlyIn('registries', [RELEASE]), backendInstallation(suites));
+  // The tests that only compute fill the gaps of those that wait. They have a low priority, because peers that are starved
+  // of processor time would never fill their slow links.
+  const computing = [...projects('shared', 'isolated'), ...onlyIn('webgpu', vitest(['webgpu'], [], WEBGPU_ENV))];
   await run(
     suites.includes('slow') || suites.includes('root') ? projects('waiting') : [],
     onlyIn('root', projects('clusters')),
-    projects('shared', 'isolated').map((command) => ({ ...command, isBackground: true })),
+    computing.map((command) => ({ ...command, isBackground: true })),
   );
-  await run(
-    [
-      ...projects('real-time'),
-      ...onlyIn('native', vitest(['native'], [], TENSORFLOW_ENV)),
-      ...onlyIn('webgpu', vitest(['webgpu'], [], WEBGPU_ENV)),
-      ...(journal.names().has(GPU_SUITE.name) ? [] : onlyIn('gpu', [GPU_SUITE])),
-      ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : []),
-    ],
-    [...onlyIn('node', [npmScript('lint'), npmScript('typecheck')]), ...pytest(suites, flags.allowSkips)],
-  );
+  // Two lanes share this queue, so that neither ends long before the other. The longest commands are first.
+  const queue = [
+    ...projects('real-time'),
+    ...pytest(suites, flags.allowSkips),
+    ...(journal.names().has(GPU_SUITE.name) ? [] : onlyIn('gpu', [GPU_SUITE])),
+    ...(shard ? onlyIn('slow', vitest(['slow'], [`--shard=${shard}`])) : []),
+    ...onlyIn('native', vitest(['native'], [], TENSORFLOW_ENV)),
+    ...onlyIn('python', PYTHON_LINTERS),
+    ...onlyIn('node', [npmScript('lint'), npmScript('typecheck')]),
+  ].values();
+  await run(queue, queue);
 }
 
 const outcomes = journal.outcomes();

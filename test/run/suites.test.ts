@@ -1,10 +1,9 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { cpuSecondsOfProcessTree } from './cpu-time.ts';
-import { namesIn } from './journal.ts';
-import { filterOf, SUITES, suiteOf, suitesIn, TAGS, testFiles } from './suites.ts';
+import { filterOf, SUITES, suiteOf, TAGS } from './suites.ts';
 import { cpuTimesOf, summaryOf } from './summary.ts';
 
 function isSelected(filter: string, tags: readonly string[]): boolean {
@@ -26,32 +25,18 @@ test('the GitHub workflow has a job for every suite', () => {
 });
 
 test('.ci/run names every suite', () => {
-  const [, others] = /^npm test "\$@"$.*^npm test -- ([a-z ]+) --/ms.exec(readFileSync('.ci/run', 'utf8'))!;
+  const [, others] = /^npm test "\$@"$.*^npm test -- ([a-z ]+) "\$@"$/ms.exec(readFileSync('.ci/run', 'utf8'))!;
   expect(others!.split(' ')).toEqual(TAGS);
 });
 
-test('.ci/run leaves out no test of an invariant or of the README', () => {
-  const leftOut = namesIn('.ci/left-out');
-  const known = testFiles().flatMap((file) => suitesIn(file).map((suite) => `${file} (${suite})`));
-  for (const file of readdirSync('python/tests/frameworks')) known.push(`python/tests/frameworks/${file} (frameworks)`);
-  expect(leftOut.filter((name) => !known.includes(name))).toEqual([]);
-
+test('every invariant names a test that exists', () => {
   const table = readFileSync('ARCHITECTURE.md', 'utf8').split('## Invariants')[1]!;
   const tests = table
     .trim()
     .split('\n')
     .slice(2)
-    .map((row) => row.match(/(?<=`)(python\/)?tests?\/[^`]+/g) ?? [row]);
-  for (const path of ['test/readme', ...tests.flat()]) {
-    expect(existsSync(path), path).toBe(true);
-    expect(leftOut.filter((name) => name.startsWith(path))).toEqual([]);
-  }
-});
-
-test('.ci/run leaves out at most ten files, and only of WebGPU, packaging or another framework', () => {
-  const leftOut = namesIn('.ci/left-out');
-  expect(leftOut.length).toBeLessThanOrEqual(10);
-  expect(leftOut.filter((name) => !/\((webgpu|registries|frameworks)\)$/.test(name))).toEqual([]);
+    .flatMap((row) => row.match(/(?<=`)(python\/)?tests?\/[^`]+/g) ?? [row]);
+  expect(tests.filter((path) => !existsSync(path))).toEqual([]);
 });
 
 test("a file's CPU time is summed over its suites and its pytest tests", () => {
