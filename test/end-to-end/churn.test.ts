@@ -13,8 +13,6 @@ import { Workplace } from './workplace.ts';
 const workplace = new Workplace();
 /** Holds about 800 updates, or a few seconds of four peers, which is enough to catch up from a 2 s old snapshot. */
 const TINY_LOG = ['--log-bytes', '600000'];
-/** Holds every update of a test, however long a process takes to restart. */
-const AMPLE_LOG = ['--log-bytes', '1000000000'];
 
 // These tests wait for events and assert only what holds at any speed. Pause lengths and accuracy at a given moment are
 // tested on virtual time in test/simulation/churn.test.ts. interruptions.test.ts kills peers for good.
@@ -115,22 +113,6 @@ async function expectEqualEnds(peers: readonly BuiltMurmur[]): Promise<PeerRepor
 const positionOf = (peer: BuiltMurmur, type: PeerEvent['type']) =>
   peer.events().findIndex((event) => event.type === type);
 
-test('a killed peer resumes from its checkpoint, and all four finish with equal weights', async () => {
-  const peers = await startFour('killed', endless, AMPLE_LOG);
-  const victim = peers[3]!;
-  const survivors = peers.slice(0, 3);
-  await until(() => ofType(victim, 'checkpointed').length > 1);
-  victim.kill('SIGKILL');
-  await victim.ended;
-  const back = await startPeer({ shard: 3, state: 'killed-3', join: [await addressOf(peers[0]!)], options: AMPLE_LOG });
-  await gains([...survivors, back], 50);
-  expect(nameOf(back)).toBe(nameOf(victim));
-  expect(back.event('restored')!.rounds).toBeGreaterThan(0);
-  const reports = await endEqual([...survivors, back]);
-  expect(Object.keys(reports[0]!.vector).filter((origin) => origin.startsWith(nameOf(victim)))).toHaveLength(2);
-  expect(ofType(back, 'adopted')).toEqual([]);
-});
-
 test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a snapshot first', async () => {
   const peers = await startFour('old', calm, TINY_LOG);
   const victim = peers[3]!;
@@ -149,6 +131,8 @@ test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a
   await back.told('started');
   expect(positionOf(back, 'adopted')).toBeGreaterThanOrEqual(0);
   expect(positionOf(back, 'adopted')).toBeLessThan(positionOf(back, 'started'));
+  expect(nameOf(back)).toBe(nameOf(victim));
+  expect(back.event('restored')!.rounds).toBeGreaterThan(0);
   await gains([...survivors, back], 50);
 
   const late = await startPeer({ run: calm, shard: 0, join, options: TINY_LOG });

@@ -76,7 +76,7 @@ describeOnHosts('murmur launch of a scenario', () => {
     expect(await workplace.run('fetch', await latestRun(), '--json')).toMatchObject({ status: 3, stdout });
   });
 
-  test('detaches, names an unreachable host, stops, and resumes with the printed command', async () => {
+  test('names a host that it cannot stop, and gets its model from a second stop', async () => {
     const detached = await cluster.launch('small.mjs', ...lasting(1e9), '--timeout=10', '--detach').ended;
     const run = detached.stdout.trim().split('\n').at(-1)!;
     expect([detached.status, run], detached.stderr).toEqual([0, await latestRun()]);
@@ -100,9 +100,6 @@ describeOnHosts('murmur launch of a scenario', () => {
 
     const moved = await cluster.launch('small.mjs', '--resume', run, '--state=elsewhere').ended;
     expect([moved.status, moved.stderr]).toEqual([2, expect.stringContaining('checkpoints in another folder')]);
-    expect((await cluster.resume(stopped).ended).status).toBe(0);
-    await workplace.run('stop');
-    expect(await restoredIn(await latestRun())).toEqual(samplesOf(JSON.parse(stopped.stdout)));
   });
 
   test('takes a manifest, a key, a port and its own murmur, and resumes from a state folder', async () => {

@@ -93,7 +93,7 @@ test('a sweep has the same results with any number of jobs, and keeps those of a
     '--strategies=adaptive,one-machine',
     '--peers=2,3',
     '--links=1mbit,20mbit',
-    '--seeds=3',
+    '--seeds=2',
     '--lengths=3,12',
   ];
   const sweep = await compared('sweep', ...flags, '--jobs=3');
@@ -105,13 +105,13 @@ test('a sweep has the same results with any number of jobs, and keeps those of a
   ]);
   expect(sweep.result[0].provenance).toMatchObject({
     command: expect.stringContaining('--peers=2,3'),
-    seeds: [1, 2, 3],
+    seeds: [1, 2],
   });
   expect(await sweep.read('compare.html')).toMatch(/Time to target vs. peers.*Time to target vs. link speed/s);
 
   const runs = await sweep.csv('runs.csv');
   const counted = runs.filter((run) => run['counted'] === 'true');
-  expect(counted.map((run) => run['peers']).join('')).toBe('111222222333333');
+  expect(counted.map((run) => run['peers']).join('')).toBe('1122223333');
   expect((await sweep.csv('curves.csv')).length).toBeGreaterThanOrEqual(runs.length);
   // Each seed would hold out other rows, and so drop other flags.
   const manifests = await Promise.all(

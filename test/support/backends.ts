@@ -2,6 +2,7 @@ import { describe, type TestOptions } from 'vitest';
 import { type BackendName, backendNames } from '../../src/config/backends.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
+import { isGpu } from '../../trainer/compute/compute.ts';
 import { setTensorFlowEnvironment, tensorflowFolder } from '../../trainer/machine/tensorflow-home.ts';
 
 // The tests compare backends to the precision of float32.
@@ -10,6 +11,9 @@ setTensorFlowEnvironment();
 
 /** What a peer takes by itself. Asked first: a driver that imitates a GPU serves once somebody has insisted on it. */
 export const bestBackend: BackendName = await chooseBackend(null, tensorflowFolder());
+
+/** Whether a backend runs on a software driver, where a step of a small model takes up to a second. */
+export const isEmulated = (backend: BackendName): boolean => backend === 'webgpu' && !isGpu(bestBackend);
 
 /** The backends that this process can use, started, best first: the native ones where somebody has set them up. */
 export const presentBackends: readonly BackendName[] = await startAll();

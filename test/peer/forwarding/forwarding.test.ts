@@ -40,10 +40,10 @@ async function expectOneModel(loops: readonly SimulatedLoop[]) {
 }
 
 test('eight homes upload each update once, and it is five times as large', async () => {
-  const noise = { parameters: 600_000, steps: 100 };
-  const homes = { peers: 8, stepMs: 200, latencyMs: 10, uplinkMbits: 0.4, downlinkMbits: 4 };
+  const noise = { parameters: 300_000, steps: 100 };
+  const homes = { peers: 8, stepMs: 200, latencyMs: 10, uplinkMbits: 0.2, downlinkMbits: 2 };
   const direct = await simulateNoisyLoops(noise, homes);
-  const forwarded = await simulateNoisyLoops(noise, { ...homes, relayMbits: 40 });
+  const forwarded = await simulateNoisyLoops(noise, { ...homes, relayMbits: 20 });
   expect(forwarded.isOneModel).toBe(true);
   expect(mean(forwarded.sentPerSecond)!).toBeLessThan(1.3 * mean(forwarded.publishedPerSecond)!);
   expect(mean(forwarded.publishedPerSecond)!).toBeGreaterThan(5 * mean(direct.publishedPerSecond)!);

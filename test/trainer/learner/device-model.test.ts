@@ -8,7 +8,7 @@ import { elementCount } from '../../../trainer/models/layers/layer.ts';
 import { network } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
-import { describeOn, presentBackends, tensorflow } from '../../support/backends.ts';
+import { describeOn, isEmulated, presentBackends, tensorflow } from '../../support/backends.ts';
 import { countTransfers } from '../../support/watch-binding.ts';
 
 const images = network([6, 6, 2], ({ Conv2D, BatchNormalization, Flatten, Dense }, input) =>
@@ -30,14 +30,17 @@ describeOn([tensorflow, 'webgpu'], 'the default exchange', (backend) => {
     return [await on(backend), await on('cpu')] as const;
   };
 
+  // Ten steps sync every partition, and the first two again.
+  const steps = isEmulated(backend) ? 10 : 50;
+
   test.each([
     ['sgd', images],
     ['nesterov', images],
     ['adamw', text],
     ['muon', text],
-  ])('agrees with the cpu backend after 50 steps of %s', async (optimizer, topology) => {
+  ])(`agrees with the cpu backend after ${steps} steps of %s`, async (optimizer, topology) => {
     const [device, host] = await pairOf(topology, optimizer);
-    for (let step = 0; step < 50; step++) {
+    for (let step = 0; step < steps; step++) {
       const [actual, expected] = [await device.step(), await host.step()];
       expect(actual.loss).toBeCloseTo(expected.loss, 3);
       for (const [tensor, rows] of expected.upload!.momentum)

@@ -14,7 +14,7 @@ import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { type Network, network as networkOf } from '../../../trainer/models/network.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { taskOf } from '../../../trainer/tasks/tasks.ts';
-import { describeOn, tensorflow } from '../../support/backends.ts';
+import { describeOn, isEmulated, tensorflow } from '../../support/backends.ts';
 import { pinnedManifest } from '../../support/manifest.ts';
 import { SteppedTrainer } from '../../support/stepped-trainer.ts';
 
@@ -56,9 +56,11 @@ const forTransformers = {
 };
 
 describeOn(['webgpu', tensorflow], 'a pinned plan', (backend) => {
+  const largest = isGpu(backend) && !isEmulated(backend) ? characters : fewerCharacters;
+
   test.each([
     ['a convolutional network', images, { ...training, batchSize: 4, clipNorm: 0.5, l1: 1e-4 }, 1e-5],
-    ['a transformer', isGpu(backend) ? characters : fewerCharacters, { ...training, batchSize: 1, clipNorm: 1 }, 1e-5],
+    ['a transformer', largest, { ...training, batchSize: 1, clipNorm: 1 }, 1e-5],
     ['a small one with Muon', fewerCharacters, forTransformers, 1e-2],
   ])('matches a trainer on cpu: %s', async (_name, model, training, tolerance) => {
     // A software adapter takes seconds per step.

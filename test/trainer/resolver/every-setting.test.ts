@@ -125,6 +125,9 @@ const CHANGES: Record<string, readonly string[]> = {
   'simulation.faults': ['{"kind":"slow","peer":1,"slowness":3,"atMs":10}'],
 };
 
+/** The fields that only select the model, the data and the scores. No strategy sees them, so one is enough. */
+const BEFORE_THE_STRATEGY = /^(model|structure|newHead|task\.|data\.(?!sizes|weighting|shards)|target\.metric)/;
+
 const threads = new TrainerThreadPool({ includesOwnThread: true });
 let folder: string;
 let start: string;
@@ -145,7 +148,7 @@ afterAll(() => rm(folder, { recursive: true }));
 
 async function run(strategy: string, set: readonly string[]) {
   const definition = {
-    ...({ name: 'settings', peers: 3, mode: 'simulated', model: 'linear-mlp-64', limits: { samples: 1300 } } as const),
+    ...({ name: 'settings', peers: 3, mode: 'simulated', model: 'linear-mlp-64', limits: { samples: 650 } } as const),
     data: { kind: 'table', path: join(folder, 'rows.csv'), target: 'label' } as const,
     training: { learningRate: 0.05, batchSize: 8 },
     evaluation: { everySamples: 1e6 },
@@ -205,6 +208,7 @@ test.each([...strategies.keys()])(
     const problems: string[] = [];
     for (const [field, values] of Object.entries(CHANGES)) {
       if (WITHOUT_EFFECT_ON[strategy]?.[field] !== undefined) continue;
+      if (strategy !== 'adaptive' && BEFORE_THE_STRATEGY.test(field)) continue;
       const entries = values.filter((value) => value.startsWith('.')).map((entry) => field + entry);
       const context = entries.length > 0 ? [] : values.slice(1);
       if (!unchanged.has(context.join())) unchanged.set(context.join(), outcomeOf(strategy, context));

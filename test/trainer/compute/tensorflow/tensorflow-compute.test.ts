@@ -60,15 +60,13 @@ describeOn(testedBackends, 'compute', (backend) => {
     const whole = await compute.evaluate(parameters, samples);
     let correct = 0;
     let loss = 0;
-    for (let i = 0; i < count; i++) {
-      const one = {
-        count: 1,
-        inputs: samples.inputs.slice(i * 4, i * 4 + 4),
-        targets: samples.targets.slice(i, i + 1),
-      };
-      const { accuracy, loss: own } = await compute.evaluate(parameters, one);
-      correct += accuracy!;
-      loss += own;
+    // Each part fits into one chunk.
+    for (let from = 0; from < count; from += 100) {
+      const targets = samples.targets.slice(from, from + 100);
+      const part = { count: targets.length, inputs: samples.inputs.slice(4 * from, 4 * (from + 100)), targets };
+      const scores = await compute.evaluate(parameters, part);
+      correct += Math.round(scores.accuracy! * part.count);
+      loss += scores.loss * part.count;
     }
     expect(whole.accuracy).toBe(correct / count);
     expect(whole.loss).toBeCloseTo(loss / count, 5);
