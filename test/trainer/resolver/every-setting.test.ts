@@ -1,5 +1,5 @@
 /** @module-tag slow */
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -45,7 +45,7 @@ const CHANGES: Record<string, readonly string[]> = {
   'task.labelSmoothing': ['0.2'],
   'task.classWeights': ['[1,2,3]'],
   'data.kind': ['digits'],
-  'data.path': ['FOLDER/other.csv'],
+  'data.path': ['FOLDER/data/other.csv'],
   'data.seed': ['2'],
   'data.train': ['100'],
   'data.test': ['10'],
@@ -60,7 +60,7 @@ const CHANGES: Record<string, readonly string[]> = {
   'data.size': ['8'],
   'data.augment': ['true'],
   'data.shards': ['own'],
-  'data.testPath': ['FOLDER/other.csv'],
+  'data.testPath': ['FOLDER/data/other.csv'],
   'data.classes': ['a,b,c'],
   'training.batchSize': ['5'],
   'training.learningRate': ['0.02'],
@@ -134,22 +134,26 @@ let start: string;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'murmur-settings-'));
+  // Each run looks for test data near its table, which would otherwise list the whole temporary folder.
+  await mkdir(join(folder, 'data'));
   for (const name of ['rows', 'other']) {
     const random = seededRandom(name);
     const rows = Array.from({ length: 240 }, (_, row) => {
       const features = [0, 1, 2].map((column) => (Number(column === row % 3) + 0.5 * random.normal()).toFixed(3));
       return [...features, 'uv'[random.below(2)], 'abc'[row % 3]].join();
     });
-    await writeFile(join(folder, `${name}.csv`), ['x,y,z,group,label', ...rows].join('\n'));
+    await writeFile(join(folder, `data/${name}.csv`), ['x,y,z,group,label', ...rows].join('\n'));
   }
   start = (await run('none', ['seed=9'])).summary.peers[0]!.file!;
 });
 afterAll(() => rm(folder, { recursive: true }));
 
 async function run(strategy: string, set: readonly string[]) {
+  // These need more steps to have several rounds.
+  const samples = ['diloco', 'sparseloco'].includes(strategy) ? 1300 : 650;
   const definition = {
-    ...({ name: 'settings', peers: 3, mode: 'simulated', model: 'linear-mlp-64', limits: { samples: 650 } } as const),
-    data: { kind: 'table', path: join(folder, 'rows.csv'), target: 'label' } as const,
+    ...({ name: 'settings', peers: 3, mode: 'simulated', model: 'linear-mlp-64', limits: { samples } } as const),
+    data: { kind: 'table', path: join(folder, 'data/rows.csv'), target: 'label' } as const,
     training: { learningRate: 0.05, batchSize: 8 },
     evaluation: { everySamples: 1e6 },
   };
