@@ -137,8 +137,6 @@ class Peer:
 
 
 def main(options: argparse.Namespace) -> None:
-    torch.set_num_threads(1)
-    torch.set_flush_denormal(True)
     workload = load(options.workload, options.data, PEERS)
     sources = [workload.batches(shard, options.seed) for shard in range(PEERS)]
     workers = [Worker(workload, options.rate, options.steps, options.seed) for _ in range(PEERS)]
@@ -182,4 +180,6 @@ if __name__ == "__main__":
     parser.add_argument("--rate", type=float, default=2e-3, help="the learning rate")
     parser.add_argument("--steps", type=int, default=1500)
     parser.add_argument("--seed", type=int, default=1)
+    torch.set_num_threads(1)
+    torch.set_flush_denormal(True)
     main(parser.parse_args())

@@ -1,6 +1,7 @@
-"""The parts of the speed-up benchmark on which its figures depend."""
+"""The parts of the speed-up benchmark on which its figures depend, and the plain implementation of the exchange."""
 
 import json
+from argparse import Namespace
 from pathlib import Path
 
 import pytest
@@ -50,3 +51,12 @@ def test_a_simulated_swarm_learns_within_its_budget_and_repeats_exactly(speed_up
     assert first["complete"]
     assert first["loss"] < untrained.validation_loss() - 0.05
     assert 0.05 < first["bits"] < 0.1
+
+
+def test_the_plain_rule_of_the_manual_learns(speed_up, capsys):
+    import plain_rule
+
+    options = Namespace(workload="recommender", data=Path(), bits=0.1, rate=0.04, steps=200, seed=1)
+    untrained = speed_up.Worker(speed_up.load("recommender", Path(), 1), options.rate, options.steps, options.seed)
+    plain_rule.main(options)
+    assert json.loads(capsys.readouterr().out)["loss"] < untrained.validation_loss() - 0.05
