@@ -19,7 +19,7 @@ def cpu_seconds_of_process_tree():
 
 
 class Journal:
-    """Deselects the tests that have passed or are excluded, and records each test that ends."""
+    """Deselects the tests that have passed, and records each test that ends."""
 
     def __init__(self, path, is_worker):
         self._path, self._is_worker = path, is_worker
@@ -29,9 +29,6 @@ class Journal:
         # The last line is empty, or another process is writing it.
         lines = self._path.read_text().split("\n")[:-1] if self._path.exists() else []
         return {json.loads(line)["name"] for line in lines}
-
-    def pytest_ignore_collect(self, collection_path):
-        return f"python/tests/frameworks/{collection_path.name} (frameworks)" in self._names() or None
 
     def pytest_collection_modifyitems(self, config, items):
         passed = self._names()
