@@ -22,7 +22,11 @@ ROOT = Path(__file__).resolve().parents[2]
 VERSION = json.loads((ROOT / "package.json").read_text(encoding="utf-8"))["version"]
 NAME = f"murmuration-{VERSION}"
 # Most of the bytes are machine code, whose jumps the first filter makes more compressible.
-XZ_FILTERS = [{"id": lzma.FILTER_X86}, {"id": lzma.FILTER_LZMA2, "preset": 6, "dict_size": 2**25}]
+# A short search in hash chains takes half the time of xz's default, for a few percent more bytes.
+XZ_FILTERS = [
+    {"id": lzma.FILTER_X86},
+    {"id": lzma.FILTER_LZMA2, "dict_size": 2**26, "mf": lzma.MF_HC4, "nice_len": 32, "depth": 4},
+]
 # What the GPU suite and the benchmark need besides PyTorch.
 TOOLS = ["psutil", "pytest", "pytest-xdist"]
 # CUDA images lack the libraries through which WebGPU reaches NVIDIA's driver.
@@ -60,6 +64,7 @@ def add_package(stage: Path, scratch: Path) -> None:
     run("npm", "ci", "--omit=dev", "--omit=peer", "--ignore-scripts", "--silent", folder=package)
     for other_platform in package.glob("node_modules/@node-datachannel/*-musl"):
         shutil.rmtree(other_platform)
+    run("strip", *package.glob("node_modules/@node-datachannel/*/*.node"))
     metadata = package / f"python/src/murmuration_swarm-{VERSION}.dist-info/METADATA"
     metadata.parent.mkdir()
     metadata.write_text(f"Metadata-Version: 2.1\nName: murmuration-swarm\nVersion: {VERSION}\n")
@@ -85,6 +90,7 @@ def add_webgpu(stage: Path, scratch: Path) -> None:
     if not installed.exists():
         sys.exit(setup.stderr)
     shutil.copytree(installed / "webgpu", modules / "webgpu")
+    run("strip", modules / "webgpu/dist/linux-x64/dawn.node")
     kernels = Path("@tensorflow/tfjs-backend-webgpu")
     (modules / kernels / "dist").mkdir(parents=True)
     for name in "package.json", "dist/tf-backend-webgpu.node.js":
@@ -129,7 +135,7 @@ def main() -> None:
         for add in add_package, add_node, add_webgpu:
             add(stage, scratch)
         add_gpu_suite(stage)
-        print("Compressing, which takes about two minutes.", flush=True)
+        print("Compressing, which takes about a minute.", flush=True)
         files = compress(stage)
     output.parent.mkdir(parents=True, exist_ok=True)
     with zipfile.ZipFile(output, "w") as application:
