@@ -1,10 +1,14 @@
 """The GPU suite. It runs on CUDA where there is one, and otherwise in a small form on the CPU."""
 
 import contextlib
+import gc
+import importlib
 import json
+import multiprocessing
 import os
 import shlex
 import signal
+import socket
 import subprocess
 from pathlib import Path
 
@@ -69,3 +73,36 @@ def run(tmp_path):
         return output
 
     return run
+
+
+@pytest.fixture
+def fork_peers(tmp_path):
+    """Runs a function as two peers. Importing PyTorch would take longer than a small run, but CUDA cannot be forked."""
+
+    def run_peer(function, **variables):
+        # The garbage collector would copy the pages of all modules.
+        gc.freeze()
+        os.chdir(tmp_path)
+        os.environ.update(MURMUR_PEERS="2", **variables)
+        function()
+
+    def fork_peers(function):
+        # Every optimizer imports it.
+        importlib.import_module("torch._dynamo")
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            first = f"127.0.0.1:{probe.getsockname()[1]}"
+        places = [
+            {"MURMUR_SHARD": "0", "MURMUR_LISTEN": first},
+            {"MURMUR_SHARD": "1", "MURMUR_LISTEN": "127.0.0.1:0", "MURMUR_JOIN": first},
+        ]
+        fork = multiprocessing.get_context("fork")
+        peers = [fork.Process(target=run_peer, args=[function], kwargs=place) for place in places]
+        with contextlib.ExitStack() as stack:
+            for peer in peers:
+                peer.start()
+                stack.callback(peer.kill)
+            for peer in peers:
+                peer.join(TIMEOUT)
+                assert peer.exitcode == 0
+
+    return fork_peers

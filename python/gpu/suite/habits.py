@@ -388,7 +388,7 @@ ON_ANY_DEVICE = [
 ]
 ONLY_ON_CUDA = [cuda_graph, side_stream, default_device, no_waits]
 PACKAGES = {
-    trainer: ["transformers", "accelerate"],
+    trainer: ["transformers.trainer", "accelerate"],
     lora: ["peft"],
     lightning_resnet: ["lightning", "torchvision"],
     jax_loop: ["jax", "optax"],

@@ -1,6 +1,5 @@
 """Trains two real peers with each of the loops in habits.py."""
 
-import importlib.util
 import json
 import sys
 from pathlib import Path
@@ -10,14 +9,18 @@ import pytest
 
 SCRIPT = Path(habits.__file__)
 MURMUR = sys.executable, "-m", "murmuration"
+EXEC = *MURMUR, "exec", "--peers=2", "--", sys.executable
 
 
 @pytest.fixture
-def train(run, tmp_path, record_property):
+def train(run, fork_peers, tmp_path, record_property):
     """Returns what each peer has reported, after the checks that hold for all loops."""
 
     def train(habit, *launcher):
-        run(*(launcher or (*MURMUR, "exec", "--peers=2", "--", sys.executable)), SCRIPT, habit.__name__)
+        if launcher or habits.DEVICE == "cuda":
+            run(*(launcher or EXEC), SCRIPT, habit.__name__)
+        else:
+            fork_peers(habit)
         peers = [json.loads((tmp_path / f"result-{shard}.json").read_text()) for shard in range(2)]
         record_property("peers", peers)
         assert peers[0]["fingerprint"] == peers[1]["fingerprint"]
@@ -34,8 +37,7 @@ def test_peers_learn_and_end_with_equal_weights(habit, train):
     if habit in habits.ONLY_ON_CUDA and habits.DEVICE != "cuda":
         pytest.skip("needs CUDA")
     for package in habits.PACKAGES.get(habit, []):
-        if importlib.util.find_spec(package) is None:
-            pytest.skip(f"{package} is not installed")
+        pytest.importorskip(package)
     first, second = train(habit)
     assert first["digest"] == second["digest"]
 
@@ -48,7 +50,7 @@ def test_the_ranks_of_a_ddp_job_end_with_equal_weights(train):
 
 
 def test_a_compressed_replica_trains_beside_a_dense_one_and_loads_from_its_file(train):
-    dense, compressed = train(habits.compressed)
+    dense, compressed = train(habits.compressed, *EXEC)
     assert (dense["zeros"], compressed["zeros"] >= 0.5) == (0, True)
     # The embedding stays dense, and is a sixth of the small form.
     assert compressed["file_bytes"] < dense["file_bytes"] / 3
