@@ -10,7 +10,7 @@ from peers import CASE, PEERS, SHARD, all_gather, budget_of, report, take_own_co
 
 import murmuration
 
-BATCH = 16
+BATCH = 16 if gpt.DEVICE == "cuda" else 2
 # The sidecars need time too, which a GPU of their own would leave them.
 PACE_MARGIN = 1.15
 

@@ -10,7 +10,7 @@ from corpus import VOCABULARY
 from torch import Tensor, nn
 
 DEVICE = "cuda" if torch.cuda.is_available() else "cpu"
-CONTEXT = 512 if DEVICE == "cuda" else 16
+CONTEXT, VALIDATION_BATCHES = (512, 32) if DEVICE == "cuda" else (16, 4)
 HEAD = 64
 # The width and the depth.
 SIZES = {"1M": (64, 2), "9M": (320, 3), "34M": (512, 8), "126M": (768, 16), "1B": (2048, 20)}
@@ -76,7 +76,7 @@ def batches(split: str, size: int, shard: int = 0, shards: int = 1) -> Iterator[
 @torch.no_grad()
 def validation_loss(model: GPT) -> float:
     source = batches("valid", 16)
-    return round(torch.stack([model(next(source)) for _ in range(32)]).mean().item(), 4)
+    return round(torch.stack([model(next(source)) for _ in range(VALIDATION_BATCHES)]).mean().item(), 4)
 
 
 def schedule(step: float, steps: int) -> float:
