@@ -49,12 +49,14 @@ async function tuneScenario(components: ScenarioComponents, scenario: Scenario, 
   const settings = Object.entries(best.setting).map(([name, value]) => `--set exchange.${name}=${value}`);
   if (scenario.exchange.strategy !== 'partial') settings.unshift('--set exchange.strategy=partial');
   const own = adaptive ?? given;
-  const advice = keepsAdaptive
+  const isReached = own.seconds !== null || best.seconds !== null;
+  const comparison = keepsAdaptive
     ? `${times(own)} with adaptive, ${times(best)} with the best fixed settings\nkeep the scenario as it is`
     : `${times(best)} with the settings below, ${times(own)} with the scenario's own\n${settings.join(' ')}`;
+  const advice = isReached ? comparison : 'was not reached with any setting; raise limits.samples, or lower the target';
   components.progress.write(`\n${goal}  ${advice}\n`);
   if (flags.json) process.stdout.write(`${JSON.stringify(result)}\n`);
-  return (keepsAdaptive ? own : best).seconds === null ? exitStatus.notReached : exitStatus.reached;
+  return isReached ? exitStatus.reached : exitStatus.notReached;
 }
 
 function trialJson({ setting, seconds, bytes, finalScore }: ExchangeTrial) {

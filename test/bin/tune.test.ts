@@ -37,3 +37,10 @@ test('measures the adaptive strategy too, if the scenario uses it', async () => 
   expect(JSON.parse(stdout).adaptive.timeToTargetSeconds).toBeGreaterThan(0);
   expect(stderr).toMatch(/^(keep the scenario as it is|--set exchange\.strategy=partial .*)$/m);
 });
+
+test('recommends nothing if no setting reaches the target', async () => {
+  const flags = ['--set', 'limits.samples=256', '--trials', '1', '--out', 'missed'];
+  const { status, stdout, stderr } = await workplace.run('tune', 'small.mjs', ...flags);
+  expect([status, stdout + stderr]).toEqual([3, expect.stringContaining('was not reached with any setting')]);
+  expect(stdout + stderr).not.toContain('--set');
+});

@@ -160,6 +160,8 @@ export const loopCheckers: Record<string, (ending: Ending) => Iterable<string>> 
     ];
     // The drawn budgets suffice only for mixed shards.
     if (drawn.isSkewed && drawn.loop.budget !== undefined) expected.push('LINK_TOO_SLOW');
+    // Loops without `maxSteps` end at different times.
+    if (drawn.isSkewed && drawn.speeds === null) expected.push('ENDS_DIFFER');
     if (!(accuracy >= referenceAccuracy - MAX_ACCURACY_LOSS[drawn.loop.streaming === 'never' ? 'whole' : 'streamed'])) {
       yield `the accuracy is ${accuracy}, but ${referenceAccuracy} without the faulty peers`;
     }
