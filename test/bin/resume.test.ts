@@ -85,7 +85,7 @@ test("a checkpoint of a table takes its preprocessing from its run's data, and s
   );
   await workplace.write(
     'second.csv',
-    table('b,a,label', (at) => `${(at % 11) / 3},${500 + at / 7},${label(at)}`),
+    table('b,a,label', (at) => `${(at % 11) / 3},${5 + at / 7},${label(at)}`),
   );
   await workplace.write(
     'table.mjs',
