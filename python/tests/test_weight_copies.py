@@ -1,5 +1,6 @@
 """Optimizers that keep their own copy of the weights do not undo the training of other peers."""
 
+import contextlib
 import shutil
 
 import pytest
@@ -7,6 +8,7 @@ import torch
 from schedulefree import AdamWScheduleFree, ScheduleFreeWrapper
 
 import murmuration
+from murmuration._torch.overwrite_check import CHECK_EVERY
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weight_copies import WeightCopies
 from support import (
@@ -178,6 +180,29 @@ def test_a_late_joiner_with_master_weights_does_not_reset_the_swarm():
     train(late, optimizer, 20)
     finish_all([swarm, joiner])
     assert loss_of(model, 0).item() == pytest.approx(trained, rel=0.05)
+
+
+@pytest.mark.parametrize("restores", [False, True])
+def test_a_sync_that_takes_back_one_step_is_told_from_a_step_that_undoes_a_sync(restores):
+    model = mlp()
+    weights = murmuration.join(model, listen=ANY_PORT)._weights
+
+    def move(distance):
+        for each in model.parameters():
+            each.data += distance
+
+    def step(distance):
+        move(distance)
+        weights.check(is_last=False, waits=True)
+
+    # A warm-up makes the first step tiny.
+    step(1e-4)
+    for _ in range(CHECK_EVERY):
+        with weights.changing(is_last=False):
+            move(-0.01)
+    step(0.0101)
+    with pytest.raises(murmuration.MurmurationError, match="would undo") if restores else contextlib.nullcontext():
+        step(1e-4 if restores else 0.0102)
 
 
 def test_master_weights_outside_the_optimizer_are_refused_before_anything_is_published():

@@ -58,7 +58,7 @@ class Syncs:
         is_streamed = self.plan["partition"] is not None
         is_due = self.unsynced_steps >= self.plan["steps"]
         collects = is_streamed and self.unsynced_steps % self.plan["collectSteps"] == 0
-        if is_due or collects or self.has_jobs or self.unsynced_steps == steps:
+        if is_due or collects or self.has_jobs or self.unsynced_steps <= 2 * steps:
             self._weights.check(is_last=False, waits=is_due and not is_streamed)
         if is_due and self.peer is not None:
             self.peer.report_rate()
