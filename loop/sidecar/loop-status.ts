@@ -21,6 +21,8 @@ export class LoopStatusBoard {
   readonly #monitor: StepMonitor;
   /** The peers that were seen before their first step, each with the step count that it had then. */
   readonly #seenWaiting = new Map<PeerName, number>();
+  /** The peers that have asked this one for its initial weights, and so had yet to take a step. */
+  readonly #askers = new Set<PeerName>();
 
   constructor(
     node: SwarmNode,
@@ -87,13 +89,19 @@ export class LoopStatusBoard {
     this.mistakes.onJoined(this.hasMetRunningPeer ? names.filter((name) => !this.#seenWaiting.has(name)) : names);
   }
 
+  /** Call when a peer asks for this one's description. Its status messages may all be lost until it trains. */
+  onAsked(peer: PeerName): void {
+    if (this.#node.members.get(peer) !== undefined) this.#askers.add(peer);
+  }
+
   /** Call after each status message. */
   check(peer: PeerName): void {
     const member = this.#node.members.get(peer);
     const theirs = member?.status?.loop;
     if (member === undefined || theirs === undefined) return;
     const { state, samples } = member.status!;
-    if (samples === 0 || state === 'joining' || state === 'ready') this.#seenWaiting.set(peer, samples);
+    const wasMissed = this.#askers.has(peer) && !this.#seenWaiting.has(peer);
+    if (samples === 0 || state === 'joining' || state === 'ready' || wasMissed) this.#seenWaiting.set(peer, samples);
     if (theirs.isDone) this.stop();
     this.#monitor.compareWith(member);
     this.mistakes.compareWith(member);

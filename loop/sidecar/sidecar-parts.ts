@@ -293,7 +293,10 @@ export function createSidecarParts(
       { network, clock },
       {
         admits: (peer) => node.connector.admitsSoon(peer),
-        describe: () => ({ ...describe(), launch, replica: tensors.replica }),
+        describe: (peer) => {
+          status.onAsked(peer);
+          return { ...describe(), launch, replica: tensors.replica };
+        },
         contentOf,
         onProgress: (peer, content, ...sizes) =>
           node.reporter.transferred({ direction: 'upload', content, member: node.members.get(peer)! }, ...sizes),

@@ -17,7 +17,7 @@ import {
 export interface TensorSourceInit {
   /** Resolves to whether `peer` has passed the handshake. Other peers get only the description. */
   readonly admits: (peer: PeerName) => Promise<boolean>;
-  readonly describe: () => Description;
+  readonly describe: (peer: PeerName) => Description;
   /** Returns the content of a region, or null if it does not have this digest. */
   readonly contentOf: (region: RegionName, digest: string) => ReadableBytes | null;
   readonly onProgress?: (peer: PeerName, region: RegionName, sentBytes: number, totalBytes: number) => void;
@@ -30,7 +30,7 @@ export function serveTensors({ network, clock }: { network: Network; clock: Cloc
     const first = await withStallTimeout(clock, channel, channel.messages()[Symbol.asyncIterator]().next());
     if (first.done) return channel.abort();
     const request = decodeRequest(first.value);
-    if (request.kind === 'describe') await send(encodeDescription(init.describe()));
+    if (request.kind === 'describe') await send(encodeDescription(init.describe(channel.remote)));
     else {
       const content = (await init.admits(channel.remote)) ? init.contentOf(request.region, request.digest) : null;
       if (content === null) return channel.abort();

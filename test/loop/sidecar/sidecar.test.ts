@@ -1,8 +1,10 @@
 /** @module-tag slow */
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { SidecarResult } from '../../../loop/sidecar/finishing/loop-ending.ts';
 import { partialResult } from '../../../loop/sidecar/finishing/partial-result.ts';
 import { PARTITION_PARAMETERS } from '../../../peer/accumulator/accumulator-host.ts';
+import { decodeStatus } from '../../../protocols/status/messages.ts';
+import { SimulatedNetwork } from '../../../protocols/transports/simulated/simulated-network.ts';
 import { asBytes } from '../../../src/support/bytes.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
@@ -97,6 +99,24 @@ describe('resuming', () => {
     expect(loops.map(({ steps }) => steps)).toEqual([300, 300, 50]);
     expect(loops.map(({ warnings }) => warnings)).toEqual([[], [], ['WEIGHTS_REPLACED']]);
   });
+
+  scenario(
+    'a peer goes on from its own step if it has missed the messages of the one that waited for it',
+    async (world) => {
+      const { publish } = SimulatedNetwork.prototype;
+      using _losing = vi.spyOn(SimulatedNetwork.prototype, 'publish').mockImplementation(function (
+        this: SimulatedNetwork,
+        topic,
+        data,
+      ) {
+        const isLost =
+          this.self === 'p1' && topic.includes('/status/') && decodeStatus(data, 'p1').state !== 'training';
+        if (!isLost) publish.call(this, topic, data);
+      });
+      const loops = await world.joinAll(2, (shard) => ({ step: [250, 300][shard]! }));
+      expect(loops.map(({ steps }) => steps)).toEqual([250, 300]);
+    },
+  );
 
   for (const shared of [{}, { maxSteps: 1000 }]) {
     scenario(
