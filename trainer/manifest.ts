@@ -112,6 +112,8 @@ export const manifestSchema = z.strictObject({
     sizes: z.array(z.number().min(1e-6).max(1e12)).min(1).max(MAX_PEERS).optional(),
     /** Whether private, Dirichlet and unequal shards count by their `samples`, which is the default, or all are `equal`. */
     weighting: z.enum(['samples', 'equal']).optional(),
+    /** Whether a part of the training samples is held out, on which an allowed loss is measured. See `withValidation`. */
+    validation: z.literal(true).optional(),
     ...dataOptions,
   }),
   training: z.strictObject({
@@ -192,6 +194,12 @@ export function checkManifest(json: unknown, checked: Checked): Manifest {
   const missing = Object.keys(exchange).find((field) => Reflect.get(manifest.exchange, field) === undefined);
   if (missing === undefined) return { ...manifest, exchange };
   throw configError(`exchange.${missing}`, `is missing in ${checked.name}`, checked.hint(`exchange.${missing}`));
+}
+
+/** Returns the manifest with or without a validation split. */
+export function withValidationSplit(manifest: Manifest, hasSplit: boolean): Manifest {
+  const { validation: _, ...data } = manifest.data;
+  return { ...manifest, data: hasSplit ? { ...data, validation: true } : data };
 }
 
 /** Returns the manifest with `start.path` resolved against `folder`, the directory of the manifest file. */

@@ -5,6 +5,7 @@ import { seededRandom } from '../../src/support/random.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import type { Dataset } from '../../trainer/data/dataset.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import { withValidation } from '../../trainer/data/sampling/validation.ts';
 import { swarmConfigOf } from '../../trainer/learner/swarm-config-of.ts';
 import { trainerSetupOf } from '../../trainer/learner/trainer.ts';
 import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
@@ -65,7 +66,8 @@ test.each<[string, Partial<ScenarioDefinition>, (trainer: SteppedTrainer) => Pro
     ...definition,
   });
   const files: Uint8Array[] = [];
-  for (const dataset of [digits, otherTest]) {
+  for (const all of [digits, otherTest]) {
+    const dataset = manifest.data.validation ? withValidation(all, manifest.seed) : all;
     const samples = evaluationSamples(dataset, 16, seededRandom(1));
     const trainer = await SteppedTrainer.start(trainerSetupOf({ compute, dataset, samples }, manifest));
     for (let evaluation = 0; evaluation < 4; evaluation++) {
@@ -76,5 +78,6 @@ test.each<[string, Partial<ScenarioDefinition>, (trainer: SteppedTrainer) => Pro
     files.push(await trainer.modelFile());
   }
   compute.dispose();
+  expect(files[0]!.length < 784 * 12).toBe(manifest.compression.enabled);
   expect(Buffer.compare(files[0]!, files[1]!)).toBe(0);
 });

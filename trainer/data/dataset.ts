@@ -14,6 +14,8 @@ export interface Split {
   readonly labels: Int32Array | null;
   /** Whether the samples are consecutive windows of one text. If so, each peer's shard is a contiguous passage. */
   readonly isText?: true;
+  /** Returns a number for the subject of each sample, such as a patient, or null if the samples are independent. */
+  subjects?(): Uint32Array | null;
   /**
    * Writes the preprocessed sample `index` into `into`, starting at `offset`.
    *
@@ -50,6 +52,8 @@ export interface Dataset extends DatasetLosses {
   readonly numericTarget?: NumberColumn;
   readonly train: Split;
   readonly test: Split;
+  /** Samples that no peer trains on, and that may decide how the model is compressed. See `withValidation`. */
+  readonly validation?: Split;
   /** Whether the data has no test split, so that `test` is a held-out part of it. */
   readonly isHeldOut?: boolean;
   /** The column of a table whose subjects, such as patients, are held out whole. */

@@ -12,6 +12,7 @@ import { type OpenData, openPrivateData } from './private-data.ts';
 import { type Reference, withSavedClasses } from './reference.ts';
 import { refuseEmptyPath } from './refuse-empty-path.ts';
 import { HASHED_SAMPLES, withHoldoutRecord } from './sampling/holdout-record.ts';
+import { withValidation } from './sampling/validation.ts';
 import { readAsStored } from './stored-reading.ts';
 
 interface Files {
@@ -36,11 +37,13 @@ async function readDataset(data: DataSpec, runSeed: number, { disk, cacheFolder 
   const source = dataSourceOf(data.kind);
   const saved = data.reference;
   const seed = (source.files === null ? null : saved?.preparation.holdout?.seed) ?? data.seed ?? runSeed;
-  const open: OpenData = (fields, { path, field, ...others }) => {
+  const open: OpenData = async (fields, { path, field, ...others }) => {
     refuseEmptyPath(field, path);
     const place = path ?? join(cacheFolder, data.kind);
     const search = { sources: [source].filter(hasFiles), others: fileSources(), field };
-    return source.open(fields, { seed, disk, place, findFiles: () => findFiles(disk, place, search), ...others });
+    const context = { seed, disk, place, findFiles: () => findFiles(disk, place, search), ...others };
+    const dataset = await source.open(fields, context);
+    return fields.validation ? withValidation(dataset, seed) : dataset;
   };
   const reference = saved === undefined || saved.isAssumed ? null : saved;
   if (reference !== null) requireSameInput(source, reference);

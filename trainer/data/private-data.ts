@@ -46,7 +46,7 @@ export async function openPrivateData(
     // Private data differs between peers by design, so there is no digest to compare.
     return { ...pooled(await openSites(data, { holdsOut: true, reference: saved }), false), digest: null };
   }
-  const counts = { shards: undefined, train: trainCountForEvaluation(source) };
+  const counts = { shards: undefined, validation: undefined, train: trainCountForEvaluation(source) };
   const common = { path: testPath, field: 'data.testPath', holdsOut: false, reference: saved };
   const shared = await openListed({ ...data, ...counts }, common);
   const { preparation } = shared;
@@ -80,6 +80,7 @@ function pooled(sites: readonly Dataset[], hasSharedTest: boolean): Dataset {
     .reduce((hash, { digest }) => hash.update(`${digest}`), createHash('sha256'))
     .digest('hex');
   if (sites.length === 1) return { ...first, privateDigest };
+  const validations = sites.flatMap(({ validation }) => validation ?? []);
   return {
     ...first,
     privateDigest,
@@ -87,6 +88,7 @@ function pooled(sites: readonly Dataset[], hasSharedTest: boolean): Dataset {
     ...lossesOf(sites),
     train: concatenated(sites.map(({ train }) => train)),
     test: hasSharedTest ? first.test : concatenated(sites.map(({ test }) => test)),
+    ...(validations.length > 0 && { validation: concatenated(validations) }),
   };
 }
 

@@ -81,5 +81,7 @@ function renumbered(dataset: Dataset, numbers: readonly number[], classes: reado
     labels: given.labels!.map((label) => numbers[label]!),
     read: (index, into, offset, draw) => given.read(index, into, offset, draw),
   });
-  return { ...dataset, outputShape: [classes.length], train: split(dataset.train), test: split(dataset.test) };
+  const { train, test, validation } = dataset;
+  const splits = { train: split(train), test: split(test), ...(validation && { validation: split(validation) }) };
+  return { ...dataset, outputShape: [classes.length], ...splits };
 }

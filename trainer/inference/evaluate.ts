@@ -1,7 +1,7 @@
 import { type MetricName, merit } from '../../src/config/metrics.ts';
 import type { TensorSlot } from '../../src/config/variable-layout.ts';
 import { seededRandom } from '../../src/support/random.ts';
-import { dropBound } from '../compression/model/drop-bound.ts';
+import { blocksOfBatch, dropBound, samplesToShow } from '../compression/model/drop-bound.ts';
 import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Dataset, Minibatch } from '../data/dataset.ts';
@@ -59,8 +59,11 @@ export async function shrinkContainer(
   const layerInputs = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
   const trialCost = multiplyAdds * samples.subset.count;
   const curvature = { model: compute, samples: samples.subset, layerInputs };
-  const goal = { loss, accuracyOf, dropOf: await dropBound(trained, samples.subset, meritOf) };
-  const tensors = await shrink(container.tensors, { ...curvature, ...goal, layout, trialCost, search });
+  const shrunk = async () => {
+    const dropOf = await dropBound(trained, blocksOfBatch(samples.subset), metric, meritOf);
+    return shrink(container.tensors, { ...curvature, loss, accuracyOf, dropOf, layout, trialCost, search });
+  };
+  const tensors = samples.subset.count < samplesToShow(loss, metric) ? container.tensors : await shrunk();
   const smaller = { ...container, tensors };
   const rest = otherHalf(samples);
   return {

@@ -4,24 +4,21 @@ import { merit } from '../../src/config/metrics.ts';
 import type { TensorSlot } from '../../src/config/variable-layout.ts';
 import { formatFingerprint } from '../../src/sum/fingerprint.ts';
 import { seededRandom } from '../../src/support/random.ts';
+import type { Warning } from '../../src/support/warnings.ts';
 import { distill } from '../compression/model/distillation.ts';
-import { dropBound } from '../compression/model/drop-bound.ts';
+import { blocksOfSplit, dropBound } from '../compression/model/drop-bound.ts';
 import type { FileSizer } from '../compression/model/file-size.ts';
 import type { ModelCompressor, Student } from '../compression/model/model-compressor.ts';
-import { shrink } from '../compression/model/shrink.ts';
+import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
 import { smallestStudent } from '../compression/model/smallest-student.ts';
-import type { Dataset, Minibatch } from '../data/dataset.ts';
-import { type EvaluationSamples, trainingSamples } from '../data/sampling/evaluation-samples.ts';
-import { holdoutSplit } from '../data/sampling/holdout.ts';
+import type { Dataset, Minibatch, Split } from '../data/dataset.ts';
+import { drawSamples, type EvaluationSamples } from '../data/sampling/evaluation-samples.ts';
 import { Minibatches } from '../data/sampling/minibatches.ts';
-import { rowsWhere } from '../data/sampling/row-numbers.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
+import { searchWarnings, validationFor } from './allowed-loss.ts';
 import { encodeModelFile, usageOfData } from './model-file.ts';
 import type { SharedModel } from './shared-model.ts';
-
-/** Students differ from the original on more samples than its compressed weights do, so they are scored on this many times more. */
-const STUDENT_SAMPLES_FACTOR = 5;
 
 export interface ModelExportComponents {
   readonly weights: LocalWeights;
@@ -101,6 +98,13 @@ export class ModelExport {
     else this.#ending = { of, isUnquantized: await this.#omitsCodebooks(test) };
   }
 
+  /** Says if the search within an allowed loss has achieved little. */
+  warnings(): Warning[] {
+    const { compressor, model, dataset } = this.#components;
+    const validation = compressor.loss === undefined ? null : validationFor(compressor.loss, dataset, this.#manifest);
+    return validation && this.#smallest ? searchWarnings(this.#smallest.tensors, model.layout, validation) : [];
+  }
+
   /** Codebooks that have had no training are used only if the model meets its target with them. */
   async #omitsCodebooks(test: EvaluationSamples): Promise<boolean> {
     const { compressor, model } = this.#components;
@@ -111,28 +115,25 @@ export class ModelExport {
   }
 
   /**
-   * Returns the smallest model whose score on training samples drops by at most `loss`: either the compressed weights or
-   * a distilled student. A student is scored on samples that it is not trained on, because it would memorize them.
+   * Returns the smallest model whose score on the validation split drops by at most `loss`: either the compressed
+   * weights or a distilled student. If the split cannot show that, the result is the uncompressed model.
    */
   async #smallestWithin(loss: number, test: EvaluationSamples): Promise<readonly StoredTensor[]> {
-    const { compressor, model, dataset, shard, sizeOf } = this.#components;
-    const { evaluation, seed } = this.#manifest;
+    const { compressor, model, dataset, sizeOf } = this.#components;
     const { student } = compressor;
     const { layout } = model;
-    const random = seededRandom(seed).fork('allowed loss');
-    const shrunk = await this.#shrunk(loss, trainingSamples(dataset, evaluation.samples, random));
+    const validation = validationFor(loss, dataset, this.#manifest);
+    if (validation === null) return compressor.tensors(this.#values());
+    const blocks = blocksOfSplit(dataset, validation);
+    const meritOf = (parameters: Float32Array, block: Minibatch) => this.#meritOf(parameters, block);
+    const dropOf = await dropBound(this.#values(), blocks, this.#manifest.target.metric, meritOf);
+    const shrunk = await this.#shrunk({ loss, dropOf }, validation);
     if (student === undefined) return shrunk;
-    const { test: unseen } = holdoutSplit(dataset.train.count, { seed, holdsOut: true });
-    const isUnseen = new Set(unseen);
-    const taught = rowsWhere(shard, (index) => !isUnseen.has(index));
-    if (unseen.length === 0 || taught.length === 0) return shrunk;
-    const samples = trainingSamples(dataset, STUDENT_SAMPLES_FACTOR * evaluation.samples, random, unseen);
-    const dropOf = await this.#dropBound(samples);
     // If the model has reached the target, a student must reach it too.
     const hasReached = await this.#meetsTarget(this.#values(), test);
     const toBeat = sizeOf(shrunk);
     const smallest = await smallestStudent(toBeat, async (bytes) => {
-      const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } }, taught);
+      const tensors = await this.#distilled({ ...student, budget: { ...student.budget, bytes } });
       restoreTensors(tensors, layout, this.#restored);
       const isWithin = (await dropOf(this.#restored)) <= loss;
       return isWithin && (!hasReached || (await this.#meetsTarget(this.#restored, test))) ? tensors : null;
@@ -150,8 +151,8 @@ export class ModelExport {
     return merit((await this.#components.model.evaluate(parameters, samples))[metric]!, metric);
   }
 
-  async #distilled(student: Student, shard = this.#components.shard): Promise<readonly StoredTensor[]> {
-    const { model, dataset, sizeOf } = this.#components;
+  async #distilled(student: Student): Promise<readonly StoredTensor[]> {
+    const { model, dataset, shard, sizeOf } = this.#components;
     const { training, seed } = this.#manifest;
     const minibatches = new Minibatches(dataset, shard, training.batchSize, seededRandom(seed).fork('distillation'));
     const shared = this.#values();
@@ -159,19 +160,19 @@ export class ModelExport {
     return distill({ model, sizeOf, nextBatch: () => teach(minibatches.next()) }, shared, student);
   }
 
-  #dropBound(samples: Minibatch) {
-    return dropBound(this.#values(), samples, (parameters, block) => this.#meritOf(parameters, block));
-  }
-
-  async #shrunk(loss: number, samples: Minibatch): Promise<readonly StoredTensor[]> {
-    const { compressor, model } = this.#components;
-    const accuracyOf = (parameters: Float32Array) => this.#meritOf(parameters, samples);
-    const trialCost = modelSpecOf(this.#manifest.model.topology).multiplyAdds * samples.count;
-    const dropOf = await this.#dropBound(samples);
+  /** The rounding is fitted to training samples, because it would otherwise favor those that judge it. */
+  #shrunk(goal: Pick<ShrinkInit, 'loss' | 'dropOf'>, validation: Split): Promise<readonly StoredTensor[]> {
+    const { compressor, model, dataset } = this.#components;
+    const { evaluation, seed } = this.#manifest;
+    const random = seededRandom(seed).fork('allowed loss');
+    const samples = drawSamples(dataset, dataset.train, evaluation.samples, random);
+    const scored = drawSamples(dataset, validation, evaluation.samples, random);
+    const accuracyOf = (parameters: Float32Array) => this.#meritOf(parameters, scored);
+    const trialCost = modelSpecOf(this.#manifest.model.topology).multiplyAdds * scored.count;
     const shared = this.#values();
     const layerInputs = (kernel: TensorSlot) => model.layerInputs(kernel, shared);
     const whole = compressor.tensors(shared);
-    return shrink(whole, { layout: model.layout, loss, accuracyOf, dropOf, trialCost, model, samples, layerInputs });
+    return shrink(whole, { ...goal, layout: model.layout, accuracyOf, trialCost, model, samples, layerInputs });
   }
 
   /** Writes the weights to `into` exactly as a reader of the model file would decode them, or else without compression. */

@@ -1,12 +1,14 @@
 import type { LearnerInfo } from '../../peer/accumulator/accumulator-client.ts';
 import { usesBatchStatistics } from '../../src/config/variable-layout.ts';
 import type { Warning } from '../../src/support/warnings.ts';
+import { budgetOf } from '../compression/model/budget.ts';
 import type { Compute } from '../compute/compute.ts';
 import { maxMicroBatchSize } from '../compute/memory-needs.ts';
 import { type DataLoss, lossMessages } from '../data/data-loss.ts';
 import type { Dataset } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
+import { allowedLossWarnings } from './allowed-loss.ts';
 import { countsBySize } from './peer-shard.ts';
 import { isEvenSplit } from './shared-samples.ts';
 import { hostCopyWarnings } from './weight-placement.ts';
@@ -33,6 +35,7 @@ export function describeTrainer(
     warnings: [
       ...messages.map((message): Warning => ({ code: 'DATA_VALUES', message })),
       ...lossWarnings(dataset.losses),
+      ...allowedLossWarnings(budgetOf(manifest, shard)?.loss, dataset, manifest),
       ...splitWarnings(compute, manifest),
       ...hostCopyWarnings({ compute }, manifest, shard),
     ],

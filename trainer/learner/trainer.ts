@@ -195,7 +195,8 @@ class Trainer implements DealtLearner {
     };
     const replicaBytes = whole && this.#manifest.target.replicaBytes !== null ? await this.#export.bytes() : null;
     const latentAccuracy = scope === 'final' ? await this.#localAccuracy() : null;
-    const warnings = scope === 'final' ? lossWarnings(this.#dataset.lateLosses?.()) : [];
+    const warnings =
+      scope === 'final' ? [...lossWarnings(this.#dataset.lateLosses?.()), ...this.#export.warnings()] : [];
     return {
       ...scores,
       ...reference,

@@ -3,6 +3,7 @@ import { countsBySize, peerShard } from '../learner/peer-shard.ts';
 import { fillDataCache } from '../machine/data-cache.ts';
 import { dataSpecOf, openAt, privateDataFolders } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
+import { validationOf } from './validation.ts';
 
 /**
  * Converts `limits.epochs` to `limits.samples`. One epoch is one pass of the whole swarm over the training set, as in DDP.
@@ -13,7 +14,7 @@ export async function withEpochsAsSamples(scenario: Scenario, workingFolder: str
   const { epochs, ...limits } = scenario.limits;
   if (epochs === undefined) return scenario;
   if (limits.per === 'peer') throw unusable('cannot be combined with limits.per=peer');
-  const data = await dataSpecOf(scenario, workingFolder);
+  const data = { ...(await dataSpecOf(scenario, workingFolder)), ...(await validationOf(scenario, workingFolder)) };
   if (data.shards === 'own' && data.path === null) throw unusable("needs the size of the peers' private data");
   await fillDataCache(data, () => {}, new AbortController().signal);
   const { peers, seed } = scenario;

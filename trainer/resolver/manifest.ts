@@ -22,12 +22,17 @@ import { withEpochsAsSamples } from './epochs.ts';
 import { modelOf } from './model.ts';
 import { easyTargetWarning } from './target-warning.ts';
 import { targetOfRun, taskOfRun } from './task.ts';
+import { validationOf } from './validation.ts';
 
 /** The file with the initial weights, next to the manifest. */
 export const START_FILE = 'start.mur';
 
 /** The default number of evaluations in a run without a target: enough for a curve, and cheap compared with training. */
 const EVALUATIONS_PER_RUN = 25;
+
+const SEEN_BY_START =
+  'if start was trained on this data, it may know the validation samples, so the model can lose more than ' +
+  'compression.goal allows; in that case, use murmur shrink instead';
 
 /**
  * Builds the manifest that all peers of a run share. Relative paths are resolved against `workingFolder`. Throws
@@ -59,7 +64,7 @@ export async function manifestOf(
       ...(reference && { keepsPreprocessing: true }),
     },
     ...task,
-    data: placed,
+    data: { ...placed, ...(await validationOf(scenario, workingFolder)) },
     training: scenario.training,
     exchange: resolveExchange(scenario.exchange),
     compression:
@@ -133,6 +138,7 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
     // A shared test set comes last, and it alone decides when the target is reached.
     targetWarning = easyTargetWarning(target, trainedTask, dataset);
   }
+  if (data.validation && startFile !== null) notes.add(`warning: ${SEEN_BY_START}`);
   requireEvenBatchStatistics(
     manifest,
     shards === 'own' && data.testPath !== undefined ? sources.slice(0, -1) : sources,

@@ -249,7 +249,7 @@ export const scenarioSchema = z.strictObject({
         doc: 'Samples between two evaluations. By default, the interval grows from 16 steps, whatever the limit. Without a target, it is 1/25 of the run.',
       }),
       samples: evaluation.shape.samples.default(2048).meta({
-        doc: 'Size of the test subset that is evaluated during training. An allowed loss is measured on as many training samples.',
+        doc: 'Size of the test subset that is evaluated during training.',
       }),
     })
     .prefault({}),

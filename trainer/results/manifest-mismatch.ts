@@ -3,13 +3,14 @@ import type { PeerProcessLog } from '../../runner/results/logs/peer-process-log.
 import { listeningOf } from '../../runner/results/logs/peer-process-log.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { formatCount } from '../../src/support/format.ts';
-import type { Manifest } from '../manifest.ts';
+import { type Manifest, withValidationSplit } from '../manifest.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { acceptedDigests } from '../upgrade-manifest.ts';
 
 /** Returns the test of whether a process can have trained the run of this manifest. */
 export function manifestMismatch(manifest: Manifest, processes: readonly PeerProcessLog[]): Mismatch {
-  const digests = acceptedDigests(manifest);
+  // See `withStoredValidation`.
+  const digests = [false, true].flatMap((hasSplit) => acceptedDigests(withValidationSplit(manifest, hasSplit)));
   const { size } = modelSpecOf(manifest.model.topology).layout;
   const hasDigest = (log: PeerProcessLog) => digests.includes(listeningOf(log)?.manifest ?? digests[0]!);
   // A run may resume with other limits, which change its digest. The checkpoint then vouches for the earlier processes.

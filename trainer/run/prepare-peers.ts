@@ -21,10 +21,12 @@ import { configError } from '../../src/support/errors.ts';
 import { dataSourceOf } from '../data/data-sources.ts';
 import { refuseEmptyPath } from '../data/refuse-empty-path.ts';
 import { pathsOfShard } from '../learner/run-data.ts';
+import { withStoredValidation } from '../learner/stored-data.ts';
 import { fillDataCache } from '../machine/data-cache.ts';
 import { setTensorFlowEnvironment } from '../machine/tensorflow-home.ts';
 import type { Manifest } from '../manifest.ts';
 import { readRunnableManifest } from './methods-file.ts';
+import { stateFoldersOf } from './state-folders.ts';
 
 /** The settings of one peer process. `PeerOptions` in api/peer.ts documents them. */
 export interface PeerSettings {
@@ -85,7 +87,8 @@ export async function preparePeers(manifestFile: string, given: PeerSettings): P
 export async function prepareRun(planned: Manifest, key: Uint8Array, given: PeerSettings): Promise<PreparedPeers> {
   const placed = withLauncherDefaults(given, planned);
   const settings = { ...placed, ...(await claimJobPort(placed)) };
-  const manifest = withLocalOverrides(planned, settings);
+  const states = stateFoldersOf({ state: settings.state ?? null, shards: settings.shards ?? [null] });
+  const manifest = await withStoredValidation(withLocalOverrides(planned, settings), states);
   if (settings.checkpointSeconds !== undefined && settings.state === undefined) {
     throw configError('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');
   }

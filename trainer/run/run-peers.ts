@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { resolve } from 'node:path';
 import type { SavedRun } from '../../peer/checkpoint/checkpoint.ts';
 import { StateFolder } from '../../peer/checkpoint/state-folder.ts';
 import type { PeerEvent } from '../../peer/events/events.ts';
@@ -36,6 +35,7 @@ import type { Manifest } from '../manifest.ts';
 import { upgradeSavedRun } from '../upgrade-manifest.ts';
 import { ModelOutput, prepareModelFolder } from './model-output.ts';
 import { readRunFile } from './run-files.ts';
+import { stateFoldersOf } from './state-folders.ts';
 
 export interface PeersOptions {
   readonly manifest: Manifest;
@@ -122,11 +122,6 @@ async function prepareState(state: StateFolder, manifest: Manifest): Promise<voi
   const { identityKey } = await import('../../protocols/transports/libp2p/identity-key.ts');
   await state.requireSpace(swarmConfigOf(manifest).layout.size);
   await state.key(identityKey);
-}
-
-function stateFoldersOf({ state, shards }: PeersOptions): string[] {
-  if (state === null) return [];
-  return shards.length === 1 ? [state] : shards.map((shard) => resolve(state, `${shard}`));
 }
 
 /** Up to this many peers in one process may join concurrently. */

@@ -400,7 +400,7 @@ describe('a trained model keeps its accuracy within 0.1 points', () => {
   });
 
   test('after shrink', async () => {
-    const few = digitsDataset({ seed: 1, train: 1, test: 200 });
+    const few = digitsDataset({ seed: 1, train: 1, test: 600 });
     const precise = replicas[names.indexOf(sixteenBitQuantizer.name)]!;
     const { container } = await shrinkContainer(precise, { loss: 0.02 }, { dataset: few, openCompute: onWasm });
     expect(container.tensors.some((tensor) => 'codebook' in tensor)).toBe(true);

@@ -7,7 +7,7 @@ import { digitsDataset } from '../../../trainer/data/builtin/digits.ts';
 import type { Dataset } from '../../../trainer/data/dataset.ts';
 import { imagePreparation } from '../../../trainer/data/images/normalization.ts';
 import { evaluationSamples } from '../../../trainer/data/sampling/evaluation-samples.ts';
-import { holdoutSplit } from '../../../trainer/data/sampling/holdout.ts';
+import { withValidation } from '../../../trainer/data/sampling/validation.ts';
 import { parametersOf } from '../../../trainer/formats/mur/container.ts';
 import { readContainer } from '../../../trainer/formats/mur/read-container.ts';
 import type { Usage } from '../../../trainer/formats/mur/usage.ts';
@@ -57,16 +57,17 @@ async function shippedWith(
   return { accuracy: accuracy!, bytes: file.length, state: await trainer.checkpoint() };
 }
 
+/** The validation split of this is enough to show that a model is within a few points. */
+const ample = withValidation({ ...dataset, train: digitsDataset({ seed: 5, train: 10_000, test: 1 }).train }, 5);
+
 test('with an allowed loss, the file shrinks within that loss and the last score describes the file', async () => {
-  const whole = await shippedWith({});
-  const small = await shippedWith({ enabled: true, goal: '3 points', distillation: 0 });
+  const whole = await shippedWith({}, {}, ample);
+  const small = await shippedWith({ enabled: true, goal: '3 points', distillation: 0 }, {}, ample);
   expect(small.bytes).toBeLessThan(whole.bytes / 8);
   expect(small.accuracy).toBeGreaterThan(whole.accuracy - 0.06);
 });
 
 test('a student replaces the compressed model if it is smaller, within the allowed loss and on target', async () => {
-  // A fifth of these is enough to show that a student is within a few points.
-  const ample = { ...dataset, train: digitsDataset({ seed: 5, train: 5000, test: 1 }).train };
   const whole = await shippedWith({}, {}, ample);
   const compression = { enabled: true, goal: '3 points', distillation: 200 };
   const shrunk = await shippedWith({ ...compression, distillation: 0 }, {}, ample);
@@ -82,7 +83,9 @@ test('a student replaces the compressed model if it is smaller, within the allow
 });
 
 test('a stopped peer exports first and then reports the score of the exported model', async () => {
-  const trainer = await trainerOf(0, pinnedManifest({ compression: { enabled: true, goal: '20 points' } }));
+  const manifest = pinnedManifest({ compression: { enabled: true, goal: '20 points' } });
+  const samples = evaluationSamples(ample, manifest.evaluation.samples, seededRandom(1));
+  const trainer = await SteppedTrainer.start(trainerSetupOf({ compute, dataset: ample, samples }, manifest));
   await trainer.train(30);
   const parameters = parametersOf(await readContainer('file', Readable.from([await trainer.modelFile()])));
   const { loss } = await compute.evaluate(parameters, evaluationSamples(dataset, 1, seededRandom(1)).whole);
@@ -109,21 +112,4 @@ test('the model file includes the preprocessing if the input shape does not impl
     (await SteppedTrainer.start(trainerSetupOf({ compute, dataset: from, samples }, manifest))).modelFile();
   expect(await readContainer('file', Readable.from([await shipped(named)]))).toMatchObject({ usage });
   expect(await readContainer('file', Readable.from([await shipped(dataset)]))).not.toHaveProperty('usage');
-});
-
-test('a student is not trained on the samples that score it', async () => {
-  const manifest = pinnedManifest({ compression: { enabled: true, goal: '20 points', distillation: 20 } });
-  const taught = new Set<number>();
-  const read: Dataset['train']['read'] = (index, into, offset, draw) => {
-    // Only minibatches are augmented.
-    if (draw !== undefined) taught.add(index);
-    dataset.train.read(index, into, offset, draw);
-  };
-  const watched = { ...dataset, train: { count: dataset.train.count, labels: dataset.train.labels, read } };
-  const samples = evaluationSamples(dataset, manifest.evaluation.samples, seededRandom(1));
-  const trainer = await SteppedTrainer.start(trainerSetupOf({ compute, dataset: watched, samples }, manifest));
-  await trainer.evaluate('final', 0);
-  const { test: scored } = holdoutSplit(dataset.train.count, { seed: manifest.seed, holdsOut: true });
-  expect(taught.size).toBeGreaterThan(100);
-  expect(scored.filter((index) => taught.has(index))).toHaveLength(0);
 });

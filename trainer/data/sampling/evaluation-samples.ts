@@ -1,6 +1,6 @@
 import type { Random } from '../../../src/support/random.ts';
 import { type Dataset, type Minibatch, readTargets, type Split, sampleSize } from '../dataset.ts';
-import { evenSample, evenSampleOf } from './even-sample.ts';
+import { evenSample } from './even-sample.ts';
 
 /**
  * The whole test set, and a fixed random subset for evaluation during a run. Simulated peers share one instance. Both
@@ -13,8 +13,8 @@ export interface EvaluationSamples {
 
 /** The number of calibration samples. With this many, batch norm statistics barely depend on which ones are drawn. */
 const CALIBRATION_SAMPLES = 1024;
-/** Limits `trainingSamples` to 256 MiB, because the test set is in memory too. */
-const MAX_TRAINING_VALUES = 2 ** 26;
+/** Limits `drawSamples` to 256 MiB, because the test set is in memory too. */
+const MAX_DRAWN_VALUES = 2 ** 26;
 
 /**
  * Returns training samples for calibrating batch norm statistics. One sample is drawn at random from each equal slice
@@ -31,11 +31,10 @@ export function calibrationSamples(dataset: Dataset, random: Random): Pick<Minib
   return { count, inputs };
 }
 
-/** Returns up to `wanted` samples from all parts of the training split, or of `among`, in random order. */
-export function trainingSamples(dataset: Dataset, wanted: number, random: Random, among?: Uint32Array): Minibatch {
-  const count = Math.min(wanted, Math.ceil(MAX_TRAINING_VALUES / sampleSize(dataset)));
-  const indices = among ? evenSampleOf(among, count) : evenSample(dataset.train.count, count);
-  return samplesAt(dataset, dataset.train, random.shuffle(indices));
+/** Returns up to `wanted` samples from all parts of a split, in random order. */
+export function drawSamples(dataset: Dataset, split: Split, wanted: number, random: Random): Minibatch {
+  const count = Math.min(wanted, Math.ceil(MAX_DRAWN_VALUES / sampleSize(dataset)));
+  return samplesAt(dataset, split, random.shuffle(evenSample(split.count, count)));
 }
 
 /** Shuffles the test set with `random`, and uses its first samples as the evaluation subset. */

@@ -4,6 +4,7 @@ import { withSeconds } from '../records/parquet-durations.ts';
 import { missingShardsNote } from '../records/shards.ts';
 import { SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { type ChosenRows, readChosenRows } from './chosen-rows.ts';
+import type { Column } from './column.ts';
 import { type ColumnTypes, positionFinder, resolveColumnTypes } from './column-types.ts';
 import { requireNoLostVectors, scalarTypes } from './lost-numbers.ts';
 import { openShards } from './open-rows.ts';
@@ -23,6 +24,8 @@ export interface TrainAndTest {
   readonly firstHeldOut: Uint32Array | null;
   /** The entries of `data.columns` that apply to the columns of `train`. */
   readonly types: ColumnTypes;
+  /** The column of `train` that may identify subjects. */
+  readonly subjects: Column | undefined;
   readonly notes: string[];
 }
 
@@ -60,10 +63,11 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   }
 
   const holdsOut = context.holdsOut && test === null;
+  const subject = fields.isLegacy ? undefined : subjectOf(rows, index, types);
   const chosen = await readChosenRows(path, rows, {
     target: index,
     isClass: placeholderClasses(rows, index, fields, context),
-    subject: holdsOut && !fields.isLegacy ? subjectOf(rows, index, types) : undefined,
+    subject: holdsOut ? subject : undefined,
     train: fields.train,
     test: test === null ? fields.test : 0,
     seed: context.seed,
@@ -85,6 +89,7 @@ export async function readTrainAndTest(fields: DataFields, context: SourceContex
   return {
     ...parts,
     types,
+    subjects: subject === undefined ? undefined : chosen.table.columns[subject],
     firstHeldOut: holdsOut ? chosen.firstHeldOut : null,
     notes: [...(found.notes ?? []), ...missingShardsNote(splits.train), ...rows.notes, ...notes],
   };

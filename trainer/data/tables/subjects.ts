@@ -1,6 +1,6 @@
 import { holdoutSelector } from '../sampling/holdout.ts';
 import { isMissing } from './cells.ts';
-import { MAX_DISTINCT } from './column.ts';
+import { type Column, MAX_DISTINCT } from './column.ts';
 import { grown } from './grown.ts';
 
 const SUBJECT = '(?:patient|subject|participant)';
@@ -34,6 +34,13 @@ export function identifiesSubjects(name: string, texts: () => readonly string[])
   return ids.length >= MIN_BARE_SUBJECTS && new Set(ids.map((id) => id.replace(/\d+/g, '0'))).size === 1;
 }
 
+/** Returns `Split.subjects` for some rows of a table. */
+export function subjectsIn(column: Column, rows: Uint32Array): Uint32Array | null {
+  const found = new SubjectRows(column.name);
+  for (const row of rows) found.add(column.cellAt(row).trim(), '');
+  return found.subjects();
+}
+
 /** Notes the subject and the target of each row, in order to hold out whole subjects. */
 export class SubjectRows {
   /** The numbers of the first distinct targets. */
@@ -64,9 +71,15 @@ export class SubjectRows {
     this.#targetOf[this.#rows++] = this.targets.get(target) ?? 0;
   }
 
+  /** Returns the number of each row's subject, or null if the rows are independent. */
+  subjects(): Uint32Array | null {
+    const isGrouped = this.#repeats && identifiesSubjects(this.#name, () => [...this.#numbers.keys()]);
+    return isGrouped ? this.#subjectOf.subarray(0, this.#rows) : null;
+  }
+
   /** Returns whether each row is held out, or null if rows can be held out one by one. */
   holdout(seed: number): ((row: number) => boolean) | null {
-    if (!this.#repeats || !identifiesSubjects(this.#name, () => [...this.#numbers.keys()])) return null;
+    if (this.subjects() === null) return null;
     const mayBeClasses = this.targets.size <= Math.max(FEW_TARGETS, Math.min(this.#subjects, MAX_DISTINCT) / 2);
     const keepingClasses = mayBeClasses ? this.#draw(seed, this.#classesOfSubjects()) : null;
     const isHeldOut = keepingClasses?.includes(1) ? keepingClasses : this.#draw(seed, []);

@@ -25,6 +25,7 @@ import { holdsSubjects, isKey, isNamedIndex, isSubjectKey } from './row-index.ts
 import { lossesOf, requireAllClasses } from './row-losses.ts';
 import { refuseShrunkenValues } from './shrunken-values.ts';
 import { clipLimit, clipped, spreadOf } from './spread.ts';
+import { subjectsIn } from './subjects.ts';
 import { tableFiles } from './table-files.ts';
 import type { NumberColumn, TablePreparation } from './table-preparation.ts';
 import { inputsOf, type RowWriter, rowWriter } from './table-samples.ts';
@@ -47,7 +48,10 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   const sharedInput = reference?.preparation.input;
   const known = reference?.hasNewHead ? null : reference;
   const name = fields.target ?? (sharedInput?.kind === 'table' ? sharedInput.target : undefined);
-  const { train, test, notes, firstHeldOut, ...read } = await readTrainAndTest({ ...fields, target: name }, context);
+  const { train, test, notes, firstHeldOut, subjects, ...read } = await readTrainAndTest(
+    { ...fields, target: name },
+    context,
+  );
   const { isLegacy = false } = fields;
   const names = train.table.columns.map((column) => column.name);
   const types = resolveColumnTypes(names, sharedInput?.kind === 'table' && known !== null ? {} : read.types);
@@ -66,8 +70,10 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
   if (side !== null) {
     const images = (tested: LabeledRows) => imageDataset(train, tested, target, side, dropped);
     const note = `reading each row as an image of ${side} x ${side} pixels`;
+    const pixels = images(test);
     return {
-      ...images(test),
+      ...pixels,
+      train: { ...pixels.train, ...subjectsOf(subjects, train.rows) },
       notes: [...notes, note],
       losses,
       ...holdout,
@@ -138,7 +144,7 @@ async function openTable(fields: DataFields, context: SourceContext): Promise<Da
     ...(first && { firstHeldOut: rowSplit(first, writeTest, target, limit) }),
     ...(numeric !== null && { numericTarget: numeric }),
     columns: prepared.summaries.toSpliced(train.table.columns.indexOf(train.column), 0, summary),
-    train: rowSplit(train, writeTrain, target, limit),
+    train: rowSplit(train, writeTrain, target, limit, subjects),
     test: rowSplit(test, writeTest, target, limit),
   });
 }
@@ -267,16 +273,26 @@ function pixelColumns({ table, column }: LabeledRows, dropped: ReadonlySet<strin
   return table.columns.filter((each) => each !== column && !dropped.has(each.name) && !isNamedIndex(each));
 }
 
-function rowSplit({ table, column, rows: all }: LabeledRows, write: RowWriter, target: Target, limit: number): Split {
+function subjectsOf(column: Column | undefined, rows: Uint32Array): Pick<Split, 'subjects'> {
+  return column === undefined ? {} : { subjects: () => subjectsIn(column, rows) };
+}
+
+function rowSplit(
+  { table, column, rows: all }: LabeledRows,
+  write: RowWriter,
+  target: Target,
+  limit: number,
+  subjects?: Column,
+): Split {
   const valueIn = targetReader(table, column, target);
   // Skip rows whose target cannot be parsed, such as "unknown" in a numeric column.
   const rows = rowsWhere(all, (row) => !Number.isNaN(valueIn(row)));
   const read: Split['read'] = (index, into, offset) => write(rows[index]!, into, offset);
-  if (target.classes !== null) return { count: rows.length, labels: integersOf(rows, valueIn), read };
+  const common = { count: rows.length, read, ...subjectsOf(subjects, rows) };
+  if (target.classes !== null) return { ...common, labels: integersOf(rows, valueIn) };
   return {
-    count: rows.length,
+    ...common,
     labels: null,
-    read,
     readTargets: (index, into, offset) => {
       into[offset] = clipped(valueIn(rows[index]!), limit);
     },

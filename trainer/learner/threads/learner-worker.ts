@@ -25,7 +25,7 @@ import { modelSpecOf } from '../../models/model-spec.ts';
 import { requireTypicalSite } from '../batch-norm.ts';
 import { runDataOf } from '../run-data.ts';
 import { openStart, startParameters, startValues } from '../start-values.ts';
-import { storedDataDigest } from '../stored-data-digest.ts';
+import { storedDataDigest } from '../stored-data.ts';
 import { type TrainerResources, trainerSetupOf } from '../trainer.ts';
 
 /** Settings shared by all learners of a worker thread. */
