@@ -49,7 +49,7 @@ test('evaluate scores a model on a folder of files and on generated digits', asy
 });
 
 test('shrink writes a smaller file and scores it on held-out samples', async () => {
-  const args = ['shrink', 'small.mur', '--data', 'idx', '--loss', '3', '--out', 'smaller.mur', '--json'];
+  const args = ['shrink', 'small.mur', '--data', 'idx', '--loss', '5', '--out', 'smaller.mur', '--json'];
   const { status, stdout, stderr } = await murmur(args, folder);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
   const report = JSON.parse(stdout);
