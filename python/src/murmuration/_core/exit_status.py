@@ -1,17 +1,22 @@
 """Fails the process if its work has not been saved, and there was no call that could raise the error."""
 
-import dis
+import functools
 import os
 import sys
 import threading
 import traceback
-from collections.abc import Callable
+from types import CodeType
 
 from .errors import MurmurationError
 
 FAILURE = 1
+# The system keeps only the lowest byte of a status.
+STATUSES = 256
+# The IDs of `sys.monitoring` that Python does not set aside for a kind of tool.
+SPARE_TOOLS = (4, 3)
 
 _unsaved: dict[str, MurmurationError] = {}
+_has_chosen_failure = False
 
 
 def record(subject: str, failure: MurmurationError) -> None:
@@ -24,14 +29,27 @@ def forget(folder: str) -> None:
     _unsaved.pop(folder, None)
 
 
-def watch_script() -> Callable[[], bool]:
-    """Returns a function that tells whether the script has run to its end, and so is about to exit with 0.
+@functools.cache
+def watch_script() -> None:
+    """Notes whether the script exits with a nonzero status of its own, on which a preempted job may depend.
 
-    An exit handler cannot see the status of `sys.exit`, which must be kept: a preempted job may depend on it.
+    An exit handler cannot see that status. It is in the `SystemExit` that leaves the main thread's outermost frame.
+    If other tools have taken the spare IDs, it stays unknown, and unsaved work replaces it with `FAILURE`.
     """
+    tool = next((each for each in SPARE_TOOLS if sys.monitoring.get_tool(each) is None), None)
     top = sys._current_frames().get(threading.main_thread().ident or 0)
-    outermost = [frame for frame, _ in traceback.walk_stack(top)][-1:] if top else []
-    return lambda: any(dis.opname[each.f_code.co_code[each.f_lasti]].startswith("RETURN_") for each in outermost)
+    if tool is None or top is None:
+        return
+    script = [frame for frame, _ in traceback.walk_stack(top)][-1].f_code
+
+    def on_unwind(code: CodeType, _offset: int, error: BaseException) -> None:
+        global _has_chosen_failure
+        if code is script and isinstance(error, SystemExit):
+            _has_chosen_failure = isinstance(error.code, int) and error.code % STATUSES != 0
+
+    sys.monitoring.use_tool_id(tool, "murmuration")
+    sys.monitoring.register_callback(tool, sys.monitoring.events.PY_UNWIND, on_unwind)
+    sys.monitoring.set_events(tool, sys.monitoring.events.PY_UNWIND)
 
 
 def fail_if_unsaved() -> None:
@@ -39,7 +57,7 @@ def fail_if_unsaved() -> None:
     for failure in _unsaved.values():
         print(f"murmuration: {failure.code}: {failure}", file=sys.stderr)
     # After an exception, the process fails anyway.
-    if _unsaved and not hasattr(sys, "last_value"):
+    if _unsaved and not _has_chosen_failure and not hasattr(sys, "last_value"):
         vars(sys)["_murmuration_exit"] = _FailingExit()
 
 

@@ -27,6 +27,7 @@ _live: dict[_Member, frozenset[Hashable]] = {}
 
 def replace(swarm: _Member, parameters: Iterable[object], options: Mapping[str, Any]) -> None:
     """Registers a new peer, and makes earlier ones leave that have its parameters, port, state folder or place."""
+    exit_status.watch_script()
     resources = _resources_of(parameters, options)
     for earlier, held in list(_live.items()):
         if not held.isdisjoint(resources):

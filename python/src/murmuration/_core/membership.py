@@ -101,7 +101,6 @@ class Membership:
         # The score of the best checkpoint of all peers, if they have offered any.
         self._best_loss: float | None = None
         self._ended = threading.Event()
-        self._has_script_returned = exit_status.watch_script()
         # Runs when the peer has left. The callbacks release their output folders with it.
         self._cleanup = contextlib.ExitStack()
         self._cleanup.callback(self._evaluation.release_signals)
@@ -208,10 +207,12 @@ class Membership:
     def _has_left(self) -> bool:
         return self._departure is not None
 
-    def _leave(self, reason: str, is_acknowledged: bool = True) -> None:
+    def _leave(self, reason: str, is_acknowledged: bool = True, is_exiting: bool = False) -> None:
         # Whoever joins again must wait until another thread's departure has released the port.
         with self._leaving:
             if self._departure is not None:
+                if is_acknowledged:
+                    live_swarms.unregister(self)
                 return
             self._departure = Departure(reason, is_acknowledged)
             try:
@@ -226,7 +227,9 @@ class Membership:
                     self._fail_process_if_unsaved()
             finally:
                 self._cleanup.close()
-                live_swarms.unregister(self)
+                # If a signal handler exits in the middle of a sync, the script has still neither finished nor left.
+                if is_acknowledged or not is_exiting:
+                    live_swarms.unregister(self)
 
     def _abandon(self, reason: str) -> None:
         """Leaves outside of any call of the script, so a failed last checkpoint has to fail the process instead."""
@@ -275,7 +278,7 @@ class Membership:
         """Runs if the script ends without an error while this peer is still a member."""
         if self.peers == 1 or self._summary is not None or not self._site.is_leader:
             return
-        if self._syncs.data.steps > 0 and self._has_script_returned():
+        if self._syncs.data.steps > 0:
             exit_status.record("join", MurmurationError("CONFIG_INVALID", f"join: {UNFINISHED}"))
         else:
             warn(UNFINISHED)
@@ -298,7 +301,8 @@ class Membership:
 
     def _leave_after(self, error: BaseException, is_acknowledged: bool) -> None:
         message = str(error).partition("\n")[0]
-        self._leave(f"of {type(error).__name__}" + (f" ({message})" if message else ""), is_acknowledged)
+        reason = f"of {type(error).__name__}" + (f" ({message})" if message else "")
+        self._leave(reason, is_acknowledged, isinstance(error, SystemExit))
         if isinstance(error, SystemExit) and not error.code:
             self._raise_if_unsaved()
 
