@@ -1,6 +1,6 @@
 import { MurmurError } from '../../src/support/errors.ts';
 import type { LoopSummary } from '../process/messages.ts';
-import { failProcess } from './live-swarms.ts';
+import { failProcess } from './exit-status.ts';
 import type { LoopData } from './loop-data.ts';
 import { describeTensor } from './loop-model.ts';
 import type { LoopProgress } from './loop-progress.ts';

@@ -112,12 +112,15 @@ export async function joinSwarm<Batch>(options: JoinOptions<Batch>): Promise<Swa
 
 /** Where a loop's sidecar runs. */
 export interface SidecarHost {
+  /** Whether the loop has the process to itself, and so answers for its exit status. */
+  readonly isScript?: boolean;
   connect(log: Readonly<Record<LogLevel, (line: string) => void>>): SidecarLink;
   openSlots(opening: Responses['open']): ChunkSlots;
   openStorage(): BufferStorage;
 }
 
 const childProcess: SidecarHost = {
+  isScript: true,
   connect: (log) => new SidecarClient(log),
   openSlots: ({ buffer }) => new TransferBuffer(buffer),
   openStorage: () => fileStorage,
@@ -185,6 +188,7 @@ export async function joinThrough(host: SidecarHost, options: JoinOptions): Prom
         ...parts,
         probe: untrusted ? new ClientProbe(untrusted) : null,
         isSimulated: opening.isSimulated,
+        isScript: host.isScript ?? false,
         maxSteps: options.maxSteps ?? Number.POSITIVE_INFINITY,
         hasOwnCheckpoint: (options.step ?? 0) > 0,
         compresses: Boolean(options.sparsity || options.bits),

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import type { LoopOptions } from '../process/loop-options.ts';
+import { failProcess } from './exit-status.ts';
 import type { LoopTensor } from './loop-tensors.ts';
 
 interface Member {
@@ -7,10 +8,13 @@ interface Member {
   readonly leaveBecause: (reason: string) => Promise<void>;
   /** Leaves, and throws if the last checkpoint fails. Null if the peer writes none to a real disk. */
   readonly saveAndLeave: ((reason: string) => Promise<void>) | null;
+  /** Runs if the script ends without an error. Null if the peer's loop is only one of many in a simulation. */
+  readonly beforeExit: (() => void) | null;
 }
 
 /** The peers of this process that have not left, each with what no other peer can use at the same time. */
 const live = new Map<object, Member>();
+let hasCrashed = false;
 
 /** Returns what a peer holds exclusively: its weights, its fixed ports, its state folder and its shard of a run. */
 export function resourcesOf(tensors: readonly LoopTensor[], options: LoopOptions): unknown[] {
@@ -35,19 +39,28 @@ export async function releaseResources(resources: readonly unknown[]): Promise<b
 export function register(swarm: object, member: Member): void {
   live.set(swarm, member);
   if (member.saveAndLeave !== null) process.off('beforeExit', saveAll).once('beforeExit', saveAll);
+  if (member.beforeExit === null) return;
+  process.off('uncaughtExceptionMonitor', noteCrash).on('uncaughtExceptionMonitor', noteCrash);
+  process.off('exit', onExit).on('exit', onExit);
 }
 
 /** A script that ends without `leave` waits for its last checkpoints, and fails without them. */
 function saveAll(): void {
-  for (const { saveAndLeave } of live.values()) {
-    saveAndLeave?.('the script has ended').catch(failProcess);
+  for (const { saveAndLeave, beforeExit } of live.values()) {
+    if (saveAndLeave === null) continue;
+    beforeExit?.();
+    saveAndLeave('the script has ended').catch(failProcess);
   }
 }
 
-/** Reports a failed last checkpoint where no call can throw it. */
-export function failProcess(error: Error): void {
-  console.error(`murmuration: ${error.message}`);
-  process.exitCode ||= 1;
+function noteCrash(): void {
+  hasCrashed = true;
+}
+
+function onExit(status: number): void {
+  // After an exception, its stack is the better explanation.
+  if (hasCrashed && status !== 0) return;
+  for (const { beforeExit } of live.values()) beforeExit?.();
 }
 
 export function unregister(swarm: object): void {

@@ -1,7 +1,15 @@
 import { configError, type MurmurError } from '../../src/support/errors.ts';
 import type { Responses } from '../process/messages.ts';
+import { failProcess } from './exit-status.ts';
 import { register, unregister } from './live-swarms.ts';
+import type { LoopProgress } from './loop-progress.ts';
 import type { SwarmParts } from './swarm-parts.ts';
+
+/** The Python clients say the same. */
+const UNFINISHED = {
+  problem: "the script ended without swarm.finish(), so any model that it has saved is this peer's own replica",
+  hint: 'call swarm.finish() before the last save, or swarm.leave() if the replica is enough',
+};
 
 /** Lets a loop use its peer until it leaves, which it does on request, after any error, or when the script ends. */
 export class Membership {
@@ -15,13 +23,19 @@ export class Membership {
   #closed: Promise<void> | null = null;
   #departure: string | null = null;
 
-  constructor(parts: SwarmParts, { state }: Responses['join'], onLeave: () => void) {
+  constructor(
+    parts: SwarmParts,
+    { state, peers, step }: Responses['join'],
+    progress: LoopProgress,
+    onLeave: () => void,
+  ) {
     this.#parts = parts;
     this.#onLeave = onLeave;
     register(this, {
       resources: parts.resources,
       leaveBecause: (reason) => this.leaveBecause(reason),
       saveAndLeave: state === null || parts.isSimulated ? null : (reason) => this.saveAndLeave(reason),
+      beforeExit: parts.isScript && peers > 1 ? () => this.#requireEnding(progress.steps > step) : null,
     });
   }
 
@@ -31,6 +45,7 @@ export class Membership {
 
   /** Throws SAVE_FAILED if the last checkpoint cannot be written. */
   async saveAndLeave(reason: string): Promise<void> {
+    this.#departure ??= reason;
     const unsaved = this.#closed === null && !this.#isSyncing ? await this.saveBuffers() : null;
     await this.leaveBecause(reason);
     const failure = this.#parts.client.saveFailure ?? unsaved;
@@ -85,5 +100,12 @@ export class Membership {
       await this.leaveBecause(`of an error (${error instanceof Error ? error.message : error})`);
       throw error;
     }
+  }
+
+  #requireEnding(hasTrained: boolean): void {
+    if (this.#departure !== null) return;
+    const { problem, hint } = UNFINISHED;
+    if (hasTrained) failProcess(configError('join', problem, hint));
+    else this.#parts.warn(`${problem}; ${hint}`);
   }
 }

@@ -48,7 +48,7 @@ export class Swarm {
     this.addresses = joined.addresses;
     const gradients = new LoopGradients(() => parts.model.named(parts.weightNames));
     const progress = new LoopProgress(parts.maxSteps, joined);
-    const membership = new Membership(parts, joined, () => gradients.hook(undefined));
+    const membership = new Membership(parts, joined, progress, () => gradients.hook(undefined));
     const data = new LoopData(parts, membership, progress, joined);
     this.#parts = parts;
     this.#gradients = gradients;

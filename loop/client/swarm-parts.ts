@@ -36,4 +36,6 @@ export interface SwarmParts {
   readonly probe: ClientProbe | null;
   /** Whether steps take virtual time. */
   readonly isSimulated: boolean;
+  /** See `SidecarHost.isScript`. */
+  readonly isScript: boolean;
 }
