@@ -5,6 +5,7 @@ import { Timeout } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { modelLayoutOf } from '../sidecar/model-layout.ts';
+import { throwSpelledFor } from '../sidecar/option-spelling.ts';
 import { allowHeadroom, tuneGarbageCollection, useStartupFlags } from './garbage-collection.ts';
 import { LoopLog } from './loop-log.ts';
 import { departureSchema, HEARTBEAT, HEARTBEAT_MS, parseRequest } from './messages.ts';
@@ -21,6 +22,8 @@ const LINGER_MS = 500;
 
 const collectGarbage = tuneGarbageCollection();
 let session: Session | null = null;
+/** It is read before the `open` request is checked, because an error in that request names options too. */
+let framework = '';
 let served = Promise.resolve();
 let isExiting = false;
 let hasCrashed = false;
@@ -81,7 +84,7 @@ async function serve(message: unknown): Promise<void> {
   if (isExiting) return;
   pendingSinceMs = systemClock.nowMs();
   try {
-    const response = await respond(message);
+    const response = await respond(message).catch((error) => throwSpelledFor(framework, error));
     if (hasCrashed) return;
     process.stdout.write(`${JSON.stringify(response)}\n`);
     pendingSinceMs = null;
@@ -100,6 +103,7 @@ async function serve(message: unknown): Promise<void> {
 
 function receive(line: string): void {
   const message = JSON.parse(line);
+  if (message?.op === 'open') framework = String(message.framework);
   if (message?.op === 'leave') void exit(0, departureSchema.parse(message).reason);
   else served = served.then(() => serve(message));
 }

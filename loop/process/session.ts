@@ -10,6 +10,7 @@ import { MAX_TIMEOUT_MS } from '../../src/system/system-clock.ts';
 import { partialResult } from '../sidecar/finishing/partial-result.ts';
 import type { StartSource } from '../sidecar/joining/loop-startup.ts';
 import type { ModelLayout } from '../sidecar/model-layout.ts';
+import { failureSpelledFor } from '../sidecar/option-spelling.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
 import { CHUNK_ENTRIES, entriesIn } from '../sidecar/syncing/entry-chunks.ts';
 import type { LoopLog } from './loop-log.ts';
@@ -245,7 +246,8 @@ export class Session {
     this.#phase = 'finished';
     if (sidecar.hasOutlastedSite) this.#log.outlastedSite();
     this.#log.ended(result);
-    const failure = partialResult(result.report, options.state ?? null, sidecar.status.splitsData);
+    const partial = partialResult(result.report, options.state ?? null, sidecar.status.splitsData);
+    const failure = partial && failureSpelledFor(sidecar.framework, partial);
     const { fingerprint, localSteps, rounds, bytesSent, bytesReceived, blockedSeconds, model } = result.report;
     const summary = {
       fingerprint,

@@ -33,6 +33,7 @@ import { SharedTensors } from './joining/shared-tensors.ts';
 import { LoopSchedule } from './loop-schedule.ts';
 import { LoopStatusBoard } from './loop-status.ts';
 import type { ModelLayout } from './model-layout.ts';
+import { spelledFor } from './option-spelling.ts';
 import { LoopState } from './storage/loop-state.ts';
 import { LoadedWeights } from './syncing/loaded-weights.ts';
 import { LoopCompression } from './syncing/loop-compression.ts';
@@ -59,7 +60,7 @@ export interface SidecarComponents extends Pick<EngineComponents, 'network' | 'c
 export interface SidecarInit extends Pick<EngineInit, 'config' | 'shard' | 'identity' | 'join' | 'job' | 'emit'> {
   readonly model: ModelLayout;
   readonly run: OwnLoopRun;
-  /** The name of the loop's framework, for the `ready` event. */
+  /** The name of the loop's framework, for the `ready` event and the spelling of options in messages. */
   readonly framework: string;
   readonly launch: Launch;
   /** False if the loop keeps its buffers local, and so has not listed them. */
@@ -177,6 +178,8 @@ export function createSidecarParts(
     },
     {
       ...init,
+      emit: (event) =>
+        init.emit(event.type === 'warning' ? { ...event, message: spelledFor(framework, event.message) } : event),
       run: {
         describe: () => ({ kind: 'loop', description: describe() }),
         requireSame: (saved) => void state!.requireSameModel(saved),

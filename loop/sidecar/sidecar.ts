@@ -67,6 +67,8 @@ export class Sidecar {
   earlierSteps = 0;
   readonly #parts: SidecarParts;
   readonly #components: SidecarComponents;
+  /** See `SidecarInit.framework`. */
+  readonly framework: string;
   readonly #init: SidecarInit;
   readonly #engine: Engine;
   readonly #node: SwarmNode;
@@ -83,6 +85,7 @@ export class Sidecar {
     this.#parts = parts;
     this.#components = components;
     this.#init = init;
+    this.framework = init.framework;
     this.#node = parts.engine.node;
     this.#engine = parts.engine;
     this.tensors = parts.tensors;

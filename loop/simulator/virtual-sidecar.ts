@@ -16,6 +16,7 @@ import { Session, slotValuesFor } from '../process/session.ts';
 import { sidecarSettingsOf } from '../process/sidecar-settings.ts';
 import type { ChunkSlots } from '../process/transfer-buffer.ts';
 import { modelLayoutOf } from '../sidecar/model-layout.ts';
+import { throwSpelledFor } from '../sidecar/option-spelling.ts';
 import type { Sidecar } from '../sidecar/sidecar.ts';
 import type { LoopSimulator } from './loop-simulator.ts';
 
@@ -61,6 +62,7 @@ export class VirtualSidecar {
   readonly #place: VirtualPlace;
   readonly #client: VirtualClient;
   readonly #mutex = pLimit(1);
+  #framework = '';
   #opened: Opened | null = null;
   #closed: Promise<void> | null = null;
 
@@ -80,9 +82,10 @@ export class VirtualSidecar {
   }
 
   request<Op extends Request['op']>(given: Request & { op: Op }): Promise<Responses[Op]> {
-    return this.#mutex(async () => (this.#components.power.aborted ? {} : this.#serve(parseRequest(given)))).finally(
-      () => this.#components.power.aborted && new Promise(() => {}),
-    ) as Promise<Responses[Op]>;
+    if (given.op === 'open') this.#framework = given.framework;
+    return this.#mutex(async () => (this.#components.power.aborted ? {} : this.#serve(parseRequest(given))))
+      .catch((error) => throwSpelledFor(this.#framework, error))
+      .finally(() => this.#components.power.aborted && new Promise(() => {})) as Promise<Responses[Op]>;
   }
 
   close(reason: string): Promise<void> {

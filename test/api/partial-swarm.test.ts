@@ -25,7 +25,7 @@ test('finish throws if a site has taken over the model after another had finishe
     (join, shard) => descend(join, [100, 400][shard]!, (index) => skewedTarget(shard, index), shard),
     { peers: 2, stepMs: 100 },
   );
-  const outcome = { code: 'SWARM_INCOMPLETE', message: expect.stringMatching(/shard 0.*max_steps/s) };
+  const outcome = { code: 'SWARM_INCOMPLETE', message: expect.stringMatching(/shard 0.*maxSteps/s) };
   expect([small, large]).toMatchObject([{ outcome }, { done: false, outcome }]);
 });
 

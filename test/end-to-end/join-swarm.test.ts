@@ -153,6 +153,14 @@ test('errors name options instead of flags', async () => {
   expect(missing).toMatch(/^CONFIG_INVALID key: \S+ does not exist; create a key with murmur key FILE or openssl/);
 });
 
+test('errors spell options as TypeScript does', async () => {
+  const options = () => ({ ...small(), state: workplace.path('finished'), maxSteps: 1 });
+  const swarm = await join(options());
+  await swarm.step();
+  await swarm.finish();
+  expect(await errorOf(join(options()))).toMatch(/raise maxSteps or pass step: 1$/);
+});
+
 test('a step that is not awaited is an error', async () => {
   const swarm = await join(small());
   const first = swarm.step().catch(() => {});
