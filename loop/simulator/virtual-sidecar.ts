@@ -82,7 +82,8 @@ export class VirtualSidecar {
   }
 
   request<Op extends Request['op']>(given: Request & { op: Op }): Promise<Responses[Op]> {
-    if (given.op === 'open') this.#framework = given.framework;
+    const request: Request = given;
+    if (request.op === 'open') this.#framework = request.framework;
     return this.#mutex(async () => (this.#components.power.aborted ? {} : this.#serve(parseRequest(given))))
       .catch((error) => throwSpelledFor(this.#framework, error))
       .finally(() => this.#components.power.aborted && new Promise(() => {})) as Promise<Responses[Op]>;

@@ -40,7 +40,7 @@ test.each([
 const MEMBER = `
 import { once } from 'node:events';
 import { joinSwarm } from ${ENTRY};
-const swarm = await joinSwarm({ tensors: { w: new Float32Array(4) }, ...JSON.parse(process.argv[1]) });
+const swarm = await joinSwarm({ name: 'endings', tensors: { w: new Float32Array(4) }, ...JSON.parse(process.argv[1]) });
 process.on('exit', () => console.error('a later exit handler'));
 console.log('joined');
 await once(process.stdin.resume(), 'end');
@@ -71,7 +71,7 @@ test('a script that trains with others, and neither finishes nor leaves, fails a
     expect(stderr).toContain('a later exit handler');
     return { ...cases[shard], status, mentions: stderr.split(UNFINISHED).length - 1 };
   });
-  await Promise.all(peers.map(({ stdout }) => once(stdout, 'data')));
+  await Promise.race([Promise.all(peers.map(({ stdout }) => once(stdout, 'data'))), ...outcomes]);
   for (const { stdin } of peers) stdin.end();
   expect(await Promise.all(outcomes)).toEqual(cases);
 });
