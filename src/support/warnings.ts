@@ -100,7 +100,7 @@ export const PEER_WARNINGS = {
   },
   COMPRESSION_UNFINISHED: {
     meaning:
-      'The run ended before the [compression schedule](../guides/compression.md#in-your-own-loop) did. The model keeps only the compression that it has trained with, so its file is larger.',
+      'The run ended before the [compression schedule](../guides/compression.md#in-your-own-loop) did. The model keeps only the compression that it has trained with, so its file is larger. Or the data is too small to measure an [allowed loss](../guides/compression.md#set-a-goal).',
     level: 'urgent',
   },
   COMPRESSION_ON_HOST: {

@@ -20,6 +20,13 @@ import type { Piece } from './upload-pacer.ts';
 /** The passes stop at this unpublished fraction of the weight changes. Near a minimum, the loss grows with its square. */
 const NEGLIGIBLE = 0.01;
 /**
+ * The same for sampling noise, which the rule has been dropping all along. Publishing it down to `NEGLIGIBLE` would take
+ * hundreds of steps on a slow link.
+ */
+const NEGLIGIBLE_NOISE = 0.15;
+/** A pass over noise may take this long, in addition to the time in which the loop could learn it again. */
+const FREE_MS = 1_000;
+/**
  * The minimum time budget of a pass. Even after the deadline, each remaining partition is published, with as many bits
  * as fit in its share of this time.
  */
@@ -45,6 +52,13 @@ export interface ClosingLimit {
   readonly hint: string;
 }
 
+interface Stage extends Pick<ClosingLimit, 'hardMs'> {
+  /** The unpublished fraction after which no further pass follows. */
+  readonly goal: number;
+  /** Returns the time on the link by which a pass should end. */
+  readonly untilMs: (pass: number) => number;
+}
+
 export interface ClosingPassesComponents {
   readonly engine: Engine;
   readonly clock: Clock;
@@ -56,46 +70,79 @@ export interface ClosingPassesComponents {
 
 /** Publishes what is left in the residual when a loop finishes, until the rest is negligible or the time is up. */
 export class ClosingPasses {
-  /** The fraction of this peer's training that is still in the residual, as last measured by `surveyResidual`. */
-  unpublished = 0;
   readonly #components: ClosingPassesComponents;
   readonly #config: SwarmConfig;
   /** The time that the passes have taken on the link. A wait for a paused receiver does not count. */
   #spentMs = 0;
   #sentBytes = 0;
+  /** The fractions of this peer's training that were in the residual at the last survey, and that were dropped as noise. */
+  #left = 0;
+  #dropped = 0;
 
   constructor(components: ClosingPassesComponents, config: SwarmConfig) {
     this.#components = components;
     this.#config = config;
   }
 
+  /** The fraction of this peer's training that it has not published. */
+  get unpublished(): number {
+    return Math.hypot(this.#left, this.#dropped);
+  }
+
   async run({ hardMs, hint }: ClosingLimit, signal: AbortSignal): Promise<void> {
-    const { node, rounds } = this.#components.engine;
-    const isOver = () => signal.aborted || rounds.isStopped;
+    const { engine, accumulator, partitions } = this.#components;
+    const { noisyRanges } = partitions.rule;
     let survey = await this.#survey();
+    if (noisyRanges.length > 0) {
+      const untilMs = (pass: number) => this.#spentMs + 2 ** pass * this.#worthMs();
+      survey = await this.#passes(survey, { goal: NEGLIGIBLE_NOISE, hardMs, untilMs }, signal);
+      if (survey.unpublished <= NEGLIGIBLE_NOISE) {
+        const before = survey.unpublished;
+        for (const range of noisyRanges) accumulator.scaleResidual(0, range);
+        survey = await this.#survey();
+        this.#dropped = Math.sqrt(Math.max(0, before ** 2 - survey.unpublished ** 2));
+      }
+    }
+    survey = await this.#passes(survey, { goal: NEGLIGIBLE, hardMs, untilMs: () => hardMs }, signal);
+    this.#reportProgress(this.#sentBytes, this.#sentBytes);
+    if (!signal.aborted && !engine.rounds.isStopped && survey.unpublished > NEGLIGIBLE)
+      engine.node.reporter.warn('TRAINING_UNPUBLISHED', this.#explanation(survey, hint));
+  }
+
+  /** Makes passes until one has reached the goal, and returns the last survey. */
+  async #passes(first: ResidualSurvey, { goal, hardMs, untilMs }: Stage, signal: AbortSignal): Promise<ResidualSurvey> {
+    const { rounds } = this.#components.engine;
+    let survey = first;
     let before: (ResidualSurvey & { readonly rate: number }) | null = null;
-    for (; !isOver(); survey = await this.#survey()) {
+    for (let pass = 0; !signal.aborted && !rounds.isStopped && this.#spentMs < hardMs; pass++) {
+      const endMs = Math.min(hardMs, untilMs(pass));
       // `rate` is the bits per entry of the next pass. If it exceeds that of the last pass, continue even without
       // progress, because the last pass may have had too low a link estimate.
-      const { rate } = this.#plan(survey.partitions, hardMs - this.#spentMs);
+      const { rate } = this.#plan(survey.partitions, endMs - this.#spentMs);
       // A pass has made progress if either `unpublished` or `norm` has fallen. `unpublished` alone can stall, because
       // small tensors are quantized to zero until the large ones have shrunk.
       const isStuck: boolean =
         before !== null &&
         rate <= before.rate &&
         Math.min(survey.unpublished / before.unpublished, survey.norm / before.norm) > MAX_LEFT_BY_PASS;
-      if (survey.unpublished <= NEGLIGIBLE || isStuck || this.#spentMs >= hardMs) break;
-      before = { ...survey, rate: Math.min(rate, await this.#pass(survey, hardMs, signal)) };
+      if (survey.unpublished <= (pass === 0 ? NEGLIGIBLE : goal) || isStuck) break;
+      before = { ...survey, rate: Math.min(rate, await this.#pass(survey, endMs, signal)) };
+      survey = await this.#survey();
     }
-    this.#reportProgress(this.#sentBytes, this.#sentBytes);
-    if (!isOver() && survey.unpublished > NEGLIGIBLE)
-      node.reporter.warn('TRAINING_UNPUBLISHED', this.#explanation(survey, hint));
+    return survey;
+  }
+
+  /** The time that the rest is worth. Below `NEGLIGIBLE_NOISE`, it shrinks with the square, as the effect on the loss does. */
+  #worthMs(): number {
+    const { node, planner, steps } = this.#components.engine;
+    const trainedMs = node.metrics.counters.localSteps === 0 ? 0 : steps * planner.stepMs;
+    return (FREE_MS + this.#left * trainedMs) * Math.min(1, this.#left / NEGLIGIBLE_NOISE) ** 2;
   }
 
   /** Plans the rest of a pass, which may take this long, with no more bits than it needs to reach `AIM`. */
   #plan(rest: readonly SurveyedPartition[], ms: number) {
     // A sparse pass would hardly shrink a residual that lies in a few rows. Dense ones have whole bits.
-    const extraBits = Math.max(0, Math.ceil(PASS_RATE * Math.log10(this.unpublished / AIM) - MIN_DENSE_RATE));
+    const extraBits = Math.max(0, Math.ceil(PASS_RATE * Math.log10(this.#left / AIM) - MIN_DENSE_RATE));
     return planOf(rest, Math.max(0, ms) * this.#bytesPerMs || 0, MIN_DENSE_RATE + extraBits);
   }
 
@@ -104,7 +151,7 @@ export class ClosingPasses {
     const shareOf = (tensor: number) => partitions.rule.finalShareOf(tensor);
     const { layout, exchange } = this.#config;
     const survey = await runInSlices(surveyResidual(accumulator, { layout, ...exchange, shareOf, pool }), pause);
-    this.unpublished = survey.unpublished;
+    this.#left = survey.unpublished;
     return survey;
   }
 
@@ -112,7 +159,7 @@ export class ClosingPasses {
    * Publishes each partition once. Recomputes the bit rate before each piece, because the link estimate keeps
    * improving. Returns the rate of the last piece.
    */
-  async #pass({ partitions }: ResidualSurvey, hardMs: number, signal: AbortSignal): Promise<number> {
+  async #pass({ partitions }: ResidualSurvey, endMs: number, signal: AbortSignal): Promise<number> {
     const { engine, clock } = this.#components;
     const { pacer } = this.#components.partitions;
     const isOver = () => signal.aborted || engine.rounds.isStopped;
@@ -129,7 +176,7 @@ export class ClosingPasses {
         if (isOver()) return lastRate;
         const rest = [partOf(partition, 1 - done), ...partitions.slice(k + 1)];
         const leastMs = (MIN_PASS_MS * (rest.length - done)) / partitions.length;
-        const { rate, bytes } = this.#plan(rest, Math.max(hardMs - spentMs(), leastMs));
+        const { rate, bytes } = this.#plan(rest, Math.max(endMs - spentMs(), leastMs));
         [totalBytes, lastRate] = [this.#sentBytes + bytes, rate];
         const isAlone = engine.node.members.live().length === 0;
         const wholeBytes = isAlone ? 0 : bytesOf([partition], rate);

@@ -12,6 +12,8 @@ import { createTensorState, rowRecord, type TensorState } from './tensor-state.t
 
 /** With non-IID shards, a replica starts each pass at `shared weights - CENTERING * its last change`. */
 const CENTERING = 0.5;
+/** A residual counts as noise if the rule lets its mean row decay to less than this. Independent steps give 0.95. */
+const NOISE_DECAY = 0.96;
 
 export interface SyncConditions extends SwarmCounts {
   /** See `fairWeight`. */
@@ -141,7 +143,8 @@ export class DampedSum {
     const added = sumOf(block.energies) / lerp(1, members, correlation) ** 2;
     const freshness = added / (added + left) || 0;
     const lookaheads = this.lookahead.subarray(block.firstRow);
-    return coefficientsOf(block, (row) => {
+    let decays = 0;
+    const coefficients = coefficientsOf(block, (row) => {
       const rowFactors = rowFactorsOf(factors, {
         peers: peers[row]!,
         share: shares[row]!,
@@ -150,8 +153,11 @@ export class DampedSum {
         isWeightDecay: this.sharing.hasDecayed(block, row),
       });
       lookaheads[row] = lerp(lookaheads[row]!, rowFactors.lookahead, freshness);
+      decays += rowFactors.decay;
       return rowFactors;
     });
+    measures.isNoisy = conditions.conflict === 0 && decays < NOISE_DECAY * block.energies.length;
+    return coefficients;
   }
 
   /** Records the energy in each row of a block's new residual. */

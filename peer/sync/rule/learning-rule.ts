@@ -193,6 +193,11 @@ export class LearningRule {
     return !isTable && overlap === 1;
   }
 
+  /** The tensors whose residual is mostly sampling noise. */
+  get noisyRanges(): Range[] {
+    return this.#tensors.filter(({ state }) => state.measures.isNoisy).map(({ view }) => view);
+  }
+
   /** Whether most of the energy since the last call of `takeEnergy` was in sparse tables. */
   get trainsTables(): boolean {
     return this.#energy.tables > this.#energy.total / 2;
