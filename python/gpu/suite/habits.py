@@ -5,6 +5,7 @@ The task is to predict the next token of a fixed random permutation. A peer writ
 
 import copy
 import json
+import logging
 import math
 import os
 import sys
@@ -29,6 +30,9 @@ BACKEND = "inductor" if DEVICE == "cuda" else "aot_eager"
 PAUSE_SECONDS = 0.01
 torch.manual_seed(0)
 NEXT = torch.randperm(VOCABULARY).to(DEVICE)
+# A summary has only the codes of the warnings, and one code can have several causes.
+MESSAGES = []
+logging.getLogger("murmuration").addFilter(lambda record: MESSAGES.append(record.getMessage()) or True)
 
 
 def mlp(sparse=False):
@@ -57,7 +61,7 @@ def report(summary, tensors, **scores):
     digest = zlib.crc32(torch.cat([each.detach().float().flatten().cpu() for each in whole]).numpy().tobytes())
     shard = os.environ.get("MURMUR_SHARD") or os.environ["RANK"]
     Path(f"result-{shard}.json").write_text(
-        json.dumps({**summary, "chance": math.log(VOCABULARY), **scores, "digest": digest})
+        json.dumps({**summary, "chance": math.log(VOCABULARY), **scores, "digest": digest, "messages": MESSAGES})
     )
 
 

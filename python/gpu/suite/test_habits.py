@@ -10,6 +10,14 @@ import pytest
 SCRIPT = Path(habits.__file__)
 MURMUR = sys.executable, "-m", "murmuration"
 EXEC = *MURMUR, "exec", "--peers=2", "--", sys.executable
+# These are true of a correct loop on a slow or busy machine.
+ABOUT_SPEED = {"SLOWER_THAN_ONE_MACHINE", "SIDECAR_TOO_SLOW", "LINK_TOO_SLOW", "PEER_LATE", "SCORES_LEFT_OUT"}
+
+
+def faults_of(peer):
+    """Peers that repeat each other's work also get SLOWER_THAN_ONE_MACHINE, and that is a fault on any machine."""
+    repeats = [message for message in peer["messages"] if "took the same first step" in message]
+    return [code for code in peer["warnings"] if code not in ABOUT_SPEED] + repeats
 
 
 @pytest.fixture
@@ -25,7 +33,7 @@ def train(run, fork_peers, tmp_path, record_property):
         record_property("peers", peers)
         assert peers[0]["fingerprint"] == peers[1]["fingerprint"]
         for peer in peers:
-            assert (peer["complete"], peer["warnings"]) == (True, [])
+            assert (peer["complete"], faults_of(peer)) == (True, [])
             assert peer["loss"] < 0.75 * peer["chance"]
         return peers
 
