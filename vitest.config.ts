@@ -44,6 +44,8 @@ const isolated = [
   'test/trainer/compute/{backend*,device-*,kernel-set,tensorflow/*,wasm/wasm-kernels,webgpu/*}.test.ts',
   'test/trainer/inference/saved-model.test.ts',
   'test/trainer/learner/*device*.test.ts',
+  // This reserves the default port until its process exits, and other tests wait for that port.
+  'test/runner/local/job-placement.test.ts',
 ];
 
 const { TEST_JOURNAL, TEST_ALLOW_SKIPS } = process.env;
@@ -96,7 +98,7 @@ export default defineConfig({
       project({
         name: 'real-time',
         include: onRealTime,
-        exclude: [...waiting, ...onClusters],
+        exclude: [...waiting, ...onClusters, ...isolated],
         maxWorkers: 2,
         sequence: { groupOrder: 1 },
       }),

@@ -25,8 +25,8 @@ ANY_PORT = "127.0.0.1:0"
 TIMEOUT = 120
 # If this is set, a sidecar streams any model, in passes of eight steps whatever the machine's load.
 PINNED_PLAN = "_MURMUR_PINNED_PLAN"
-# Each pytest worker has its own ports, below those that the system hands out to other sockets.
-_ports = itertools.count(12_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]))
+# Each pytest worker has its own ports, below those of jobs and those that the system hands out to other sockets.
+_ports = itertools.count(7_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]))
 
 # A framework's import creates a million objects, which the garbage collector would traverse again and again. In a
 # forked process, that would also copy their pages.

@@ -2,6 +2,7 @@
 
 import contextlib
 import datetime
+import functools
 import os
 import socket
 import time
@@ -11,8 +12,9 @@ import torch.distributed as dist
 from torch.nn.parallel import DistributedDataParallel
 
 import murmuration
-from support import assert_agree, in_process, mlp, places, sgd, train, write_key
+from support import assert_agree, in_process, mlp, places, sgd, train, wait_until, write_key
 
+DEFAULT_PORTS = 4001, 4002
 GROUP_TIMEOUT_SECONDS = 8
 LAUNCHERS = {
     "torchrun": lambda rank: {"RANK": rank, "LOCAL_RANK": rank, "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1"},
@@ -55,13 +57,25 @@ def test_a_ddp_group_is_one_peer(tmp_path):
     assert weights[0] == weights[1] == weights[2]
 
 
+@pytest.fixture
+def default_ports():
+    """Waits for the locks of `reservePort` in free-port.ts, so that other launches and jobs take other ports."""
+
+    def reserve(port):
+        with contextlib.suppress(OSError), contextlib.ExitStack() as attempt:
+            attempt.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", port))
+            socket.create_server(("", port)).close()
+            return locks.enter_context(attempt.pop_all())
+
+    with contextlib.ExitStack() as locks:
+        for port in DEFAULT_PORTS:
+            wait_until(functools.partial(reserve, port))
+        yield
+
+
+@pytest.mark.usefixtures("default_ports")
 @pytest.mark.parametrize("launcher", LAUNCHERS)
 def test_ranks_come_from_the_launcher(launcher, tmp_path):
-    try:
-        for port in (4001, 4002):
-            socket.create_server(("", port)).close()
-    except OSError:
-        pytest.skip("the default ports are in use")
     key = write_key(tmp_path / "key", "a")
     with contextlib.ExitStack() as stack:
         peers = [stack.enter_context(in_process(run_launched, LAUNCHERS[launcher](rank), key)) for rank in "01"]

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { readMetricsToken } from '../../runner/keys/metrics-token.ts';
+import { freePort } from '../../runner/local/free-port.ts';
 import { until } from '../end-to-end/built-murmur.ts';
-import { freePort } from '../end-to-end/severable-wire.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { testManifest } from '../support/manifest.ts';
 

@@ -4,10 +4,11 @@ import { hostname } from 'node:os';
 import { join as joinPath } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
+import { freePort } from '../../runner/local/free-port.ts';
 import type { Manifest } from '../../trainer/manifest.ts';
 import { testManifest } from '../support/manifest.ts';
 import { type BuiltMurmur, until } from './built-murmur.ts';
-import { freePort, SeverableWire } from './severable-wire.ts';
+import { SeverableWire } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();

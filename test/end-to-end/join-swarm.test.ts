@@ -5,9 +5,9 @@ import * as tf from '@tensorflow/tfjs-core';
 import { layers, sequential } from '@tensorflow/tfjs-layers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { JoinOptions, Swarm } from '../../api/swarm.ts';
+import { freePort } from '../../runner/local/free-port.ts';
 import { useCpuBackend } from '../support/cpu-backend.ts';
 import { until } from './built-murmur.ts';
-import { freePort } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
 
 // The client starts the built sidecar, which it finds next to itself.

@@ -1,6 +1,7 @@
 /** @module-tag slow */
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { beforeAll, beforeEach, expect, test } from 'vitest';
+import { exitStatus } from '../../bin/exit-status.ts';
 import { builtModule } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
@@ -61,9 +62,11 @@ test('a run resumes without a dead host, once the host file omits it', async () 
 
 test('with --state, a host keeps the shard whose checkpoint it has', async () => {
   expect((await launchOn('a b', ...upTo(2000), '--state=kept')).stderr).toContain('starts from the beginning');
-  const { stderr } = await launchOn('b c', ...upTo(4000), '--state=kept');
+  const { status, stdout, stderr } = await launchOn('b c', ...upTo(4000), '--state=kept');
   expect(stderr).toContain('[0] on c has no checkpoint');
+  expect(status, stderr).toBe(exitStatus.notReached);
   expect(await restoredIn(stderr)).toBe(1);
+  expect(JSON.parse(stdout).fingerprintsEqual).toBe(true);
 });
 
 test("a host's outdated table is named", async () => {

@@ -2,9 +2,9 @@
 import { cp, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
+import { freePort } from '../../runner/local/free-port.ts';
 import { testManifest } from '../support/manifest.ts';
 import { type BuiltMurmur, until } from './built-murmur.ts';
-import { freePort } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();

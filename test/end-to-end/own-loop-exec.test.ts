@@ -2,8 +2,8 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { readMetricsToken } from '../../runner/keys/metrics-token.ts';
+import { freePort } from '../../runner/local/free-port.ts';
 import { until } from './built-murmur.ts';
-import { freePort } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();

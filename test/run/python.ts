@@ -49,7 +49,7 @@ export const GPU_SUITE: Command = {
 export function pytest(suites: readonly Suite[], allowsSkips: boolean): Lane {
   const selected = suites.filter((suite) => needsPython(suite) && suite !== 'gpu');
   if (selected.length === 0) return [];
-  // The tests spend much of their time waiting for peers. Those in one file may share a port.
+  // The tests spend much of their time waiting for peers.
   const argv = [PYTHON, '-m', 'pytest', 'tests', '--numprocesses=2', '--dist=loadfile'];
   argv.push('-m', filterOf(selected, 'python'));
   if (!selected.includes('frameworks')) argv.push('--ignore=tests/frameworks');

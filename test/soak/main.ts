@@ -5,12 +5,11 @@
  * Run it with `npm run soak -- [--gigabytes 2] [--warm-up 300] [--parameters 32767]`.
  */
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { freePort } from '../../runner/local/free-port.ts';
 import { formatBytes, formatSeconds } from '../../src/support/format.ts';
 import { sleep } from '../../src/system/clock.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
@@ -37,14 +36,6 @@ const { values } = parseArgs({
 });
 const wantedBytes = 1e9 * Number(values.gigabytes);
 const warmUpMs = 1000 * Number(values['warm-up']);
-
-async function freeAddress(): Promise<string> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return `127.0.0.1:${port}`;
-}
 
 const median = (numbers: readonly number[]) => numbers.toSorted((a, b) => a - b)[numbers.length >> 1]!;
 
@@ -102,7 +93,7 @@ async function soak(peers: readonly SoakPeer[]): Promise<string[]> {
 
 const folder = mkdtempSync(join(tmpdir(), 'murmur-soak-'));
 const key = randomBytes(32).toString('hex');
-const addresses = await Promise.all(Array.from({ length: PEERS }, freeAddress));
+const addresses = await Promise.all(Array.from({ length: PEERS }, async () => `127.0.0.1:${await freePort()}`));
 const peers = addresses.map((listen, shard) => {
   const place = { peers: PEERS, shard, listen, join: shard === 0 ? [] : [addresses[0]!] };
   return new SoakPeer({ ...place, parameters: Number(values.parameters), state: join(folder, `${shard}`) }, key);

@@ -76,7 +76,16 @@ def run(tmp_path):
 
 
 @pytest.fixture
-def fork_peers(tmp_path):
+def reserved_port():
+    """Linux gives a bound port to no other socket that asks for a free one, but still lets a peer listen on it."""
+    with socket.socket() as holder:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        yield holder.getsockname()[1]
+
+
+@pytest.fixture
+def fork_peers(tmp_path, reserved_port):
     """Runs a function as two peers. Importing PyTorch would take longer than a small run, but CUDA cannot be forked."""
 
     def run_peer(function, **variables):
@@ -89,8 +98,7 @@ def fork_peers(tmp_path):
     def fork_peers(function):
         # Every optimizer imports it.
         importlib.import_module("torch._dynamo")
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            first = f"127.0.0.1:{probe.getsockname()[1]}"
+        first = f"127.0.0.1:{reserved_port}"
         places = [
             {"MURMUR_SHARD": "0", "MURMUR_LISTEN": first},
             {"MURMUR_SHARD": "1", "MURMUR_LISTEN": "127.0.0.1:0", "MURMUR_JOIN": first},
