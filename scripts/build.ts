@@ -30,6 +30,7 @@ const entries = [
   'trainer/learner/threads/learner-threads.ts',
   'trainer/learner/threads/start-thread.ts',
   'trainer/compute/probe-process.ts',
+  'trainer/data/records/parquet-worker.ts',
   'loop/process/sidecar-process.ts',
   'loop/process/pool-worker.ts',
   'api/index.ts',

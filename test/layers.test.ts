@@ -55,6 +55,7 @@ const entries = (path: string) =>
     'bin/murmur.ts',
     'bin/murmur-for-python.ts',
     'loop/process/pool-worker.ts',
+    'trainer/data/records/parquet-worker.ts',
     'loop/process/serve-client.ts',
     'runner/ssh/agent/main.ts',
     'runner/scheduler/task/main.ts',

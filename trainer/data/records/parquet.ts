@@ -1,18 +1,11 @@
 import { basename } from 'node:path';
-import {
-  type Compressors,
-  type DecodedArray,
-  type FileMetaData,
-  type ParquetScan,
-  parquetScan,
-  parquetSchema,
-  type SchemaTree,
-} from 'hyparquet';
-import { compressors } from 'hyparquet-compressors';
+import { type DecodedArray, type FileMetaData, type ParquetScan, parquetSchema, type SchemaTree } from 'hyparquet';
 import { countProgress } from '../../../src/support/progress.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { unitsPerSecondOf } from './parquet-durations.ts';
+import { scanOf } from './parquet-scan.ts';
+import { requireDecodable } from './parquet-trial.ts';
 import {
   classNamesOf,
   type Features,
@@ -30,20 +23,10 @@ const FIRST_ROWS = 4096;
 const NUMBER_TYPES = ['INT32', 'INT64', 'FLOAT', 'DOUBLE'];
 const IMAGE_NAME = /^(image|img|jpe?g|png|webp)(_?(bytes|data))?$/i;
 
-/**
- * The decompressors, wrapped to accept the empty dictionary page of an all-null column, which the LZ4 decoder rejects.
- */
-const codecs: Compressors = Object.fromEntries(
-  Object.entries(compressors).map(([codec, decompress]) => [
-    codec,
-    (input: Uint8Array, length: number) => (length === 0 ? new Uint8Array() : decompress(input, length)),
-  ]),
-);
-
 /** Opens a Parquet file, reading only its footer. Throws DATA_CORRUPT. */
 export function openParquet(file: LargeFile): Promise<RecordFile> {
   return guarded(file, async () => {
-    const scan = await parquetScan({ file: bufferOf(file), compressors: codecs, utf8: false });
+    const scan = await scanOf(bufferOf(file));
     return {
       path: file.path,
       columns: columnsOf(scan.metadata),
@@ -55,7 +38,7 @@ export function openParquet(file: LargeFile): Promise<RecordFile> {
 /** Reads only the pages that the first rows need if the visitor stops early. */
 async function readRecords(
   file: LargeFile,
-  { metadata, ranges, readColumn }: ParquetScan,
+  { metadata, readColumn }: ParquetScan,
   names: readonly string[],
   visit: RecordVisitor,
 ): Promise<void> {
@@ -68,12 +51,17 @@ async function readRecords(
     return values;
   };
   let rows = FIRST_ROWS;
-  for (const range of ranges) {
-    for (let rowStart = range.rowStart; rowStart < range.rowEnd; rows *= 4) {
-      const rowEnd = Math.min(rowStart + rows, range.rowEnd);
-      const columns = await guarded(file, () =>
-        Promise.all(names.map((column) => readValues(column, rowStart, rowEnd))),
-      );
+  let rowStart = 0;
+  for (const group of metadata.row_groups) {
+    const groupStart = rowStart;
+    const groupEnd = groupStart + Number(group.num_rows);
+    for (; rowStart < groupEnd; rows *= 4) {
+      const rowEnd = Math.min(rowStart + rows, groupEnd);
+      const columns = await guarded(file, async () => {
+        const inGroup = { group, columns: names, rowStart: rowStart - groupStart, rowEnd: rowEnd - groupStart };
+        await requireDecodable(bufferOf(file), metadata, inGroup);
+        return Promise.all(names.map((column) => readValues(column, rowStart, rowEnd)));
+      });
       for (let row = rowStart; row < rowEnd; row++) {
         const values = columns.map((column) => column[row - rowStart]);
         if (!visit(values, `row ${row + 1}`)) return;

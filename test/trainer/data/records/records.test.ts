@@ -1,4 +1,5 @@
 import { gzipSync } from 'node:zlib';
+import { parquetMetadata } from 'hyparquet';
 import { describe, expect, test } from 'vitest';
 import { openRecordsAt } from '../../../../trainer/data/records/open-records.ts';
 import { withLabelIndices } from '../../../../trainer/data/records/record-rows.ts';
@@ -56,6 +57,17 @@ describe('Parquet', () => {
 
   test('an LZ4 column of nulls is read', async () => {
     expect((await readTable('t.parquet', parquet('lz4-nulls'))).rows[1]).toEqual(['1.5', '', '1']);
+  });
+
+  test('a page on which the decoder would hang is refused, and the next file is read', async () => {
+    const bytes = parquet('pages-v2');
+    const chunk = parquetMetadata(bytes.buffer as ArrayBuffer).row_groups[0]!.columns[0]!.meta_data!;
+    // A number in the page's header now runs into the next field, so the length of the repetition levels is missing.
+    bytes[Number(chunk.data_page_offset) + 16]! ^= 0x80;
+    await expect(readTable('t.parquet', bytes)).rejects.toMatchObject({
+      failure: { code: 'DATA_CORRUPT', file: '/data/t.parquet', problem: expect.stringContaining('a page is damaged') },
+    });
+    expect((await readTable('t.parquet', parquet('pages-v2'))).rows).toHaveLength(12);
   });
 
   test.each(['index', 'named-index'])('in %s.parquet the index is neither an input nor the target', async (name) => {
