@@ -2,6 +2,7 @@ import type { AccumulatorHost } from '../../../peer/accumulator/accumulator-host
 import type { Engine } from '../../../peer/engine/engine.ts';
 import type { Member } from '../../../peer/membership/member.ts';
 import { SKEWED_LABELS } from '../../../peer/planner/label-skew.ts';
+import { missingUpdates } from '../../../peer/sync/closing/arrivals.ts';
 import type { Fairness } from '../../../peer/sync/fairness.ts';
 import type { LearningRule } from '../../../peer/sync/rule/learning-rule.ts';
 import { decodeFrame, decodeUpdate } from '../../../protocols/updates/frame.ts';
@@ -58,6 +59,10 @@ export class TailAverage {
   /** Null until a peer has finished. */
   #window: Window | null = null;
   #adoptions = 0;
+  /** The peers that were lost, until they have returned and their updates have arrived. */
+  readonly #away = new Set<Member>();
+  /** The last step of the swarm at which such updates were still arriving. A mean would take them back. */
+  #reunionStep = Number.NEGATIVE_INFINITY;
 
   constructor(components: TailAverageComponents, layout: TensorLayout) {
     this.#components = components;
@@ -69,13 +74,16 @@ export class TailAverage {
     const { engine, host } = this.#components;
     const hasFrames = this.#journals?.some(({ frames }) => frames.length > 0) ?? false;
     const keepsTraining = ({ status }: Member) => !status?.loop?.final?.averages;
-    return hasFrames && host.adoptions === this.#adoptions && engine.node.members.everyLive(keepsTraining);
+    const isIntact =
+      hasFrames && host.adoptions === this.#adoptions && this.#currentWindow().first >= this.#reunionStep;
+    return isIntact && engine.node.members.everyLive(keepsTraining);
   }
 
   /** Call with each update that is added to the shared sum, whichever peer it comes from. */
   record(frame: Uint8Array): void {
     const { engine, host, createSpool } = this.#components;
     const step = engine.node.metrics.swarm.samples();
+    this.#watchReunion(step);
     const { first, expiry, strength } = this.#currentWindow();
     const isOff = strength === 0 || step > expiry || !this.#isLeader;
     // After a snapshot, the recorded updates may no longer be in the shared sum.
@@ -132,6 +140,16 @@ export class TailAverage {
         const frame = decodeFrame(spool.subarray(from, to), { layout: this.#layout, nowMs: 0 });
         yield { fraction: (step - first) / (last - first), delta: decodeUpdate(frame, this.#layout, unit) };
       }
+    }
+  }
+
+  #watchReunion(step: number): void {
+    const { node, rounds } = this.#components.engine;
+    for (const member of node.split.unreachable()) this.#away.add(member);
+    for (const member of this.#away) {
+      if (!member.live) continue;
+      this.#reunionStep = step;
+      if (missingUpdates(node, member) <= rounds.plan.passRounds) this.#away.delete(member);
     }
   }
 
