@@ -6,6 +6,7 @@ import { inlinePool, type JobPool, widthOf } from '../../src/kernels/job-pool.ts
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { fixedPointUnit } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
+import type { LogEntry } from '../../src/sum/update-log.ts';
 import { batchesOf } from '../../src/support/batches.ts';
 import { runAtOnce, runInSlices, type SlicedTask, timed } from '../../src/support/sliced-task.ts';
 import { type ByteStore, type CreateSpool, joinPieces, type ReadableBytes } from '../../src/support/spool.ts';
@@ -28,7 +29,8 @@ import {
   type PublishedFrame,
 } from './update-frames.ts';
 import { Accumulator, type AccumulatorInit } from './vectors/accumulator.ts';
-import { AccumulatorSnapshots, type ClientState, type SumCheck } from './vectors/accumulator-snapshots.ts';
+import { AccumulatorSnapshots, type ClientState, type Merge, type SumCheck } from './vectors/accumulator-snapshots.ts';
+import { SplitBase } from './vectors/split-base.ts';
 import { UpdateAdder } from './vectors/update-adder.ts';
 
 /** An update covers at most this many parameters, so that none takes long to encode. */
@@ -51,6 +53,8 @@ export interface Adoption {
     /** This peer's updates after this sequence number go back into the residual. */
     readonly above: number;
     readonly updates: readonly ArrivedFrame[];
+    /** If set, it takes the place of `updates`. */
+    readonly merge?: Merge;
     /** The origin to publish under from now on. */
     readonly next: OriginKey;
   } | null;
@@ -68,6 +72,8 @@ export interface AccumulatorListener {
   onCoded?(ms: number): void;
   /** Called when a snapshot has made the accumulator discard its residual. */
   onDiscarded?(): void;
+  /** Called when the residual has received what this peer learned during a network split. */
+  onMerged?(): void;
   /** Returns the matrices in a range. The pool then measures their rows in each update, as a `MeasuredDelta`. */
   gridsIn?(range: Range): readonly RowGrid[];
 }
@@ -212,6 +218,12 @@ export class AccumulatorHost implements UpdateReader {
     });
   }
 
+  /** Copies the shared sum to a spool, together with the logged updates. Throws STATE_UNUSABLE. */
+  copyBase(logged: readonly LogEntry[]): Promise<SplitBase> {
+    const { createSpool, pause } = this.#components;
+    return this.#runLong(() => runInSlices(SplitBase.copy(this.accumulator, createSpool(), logged), pause));
+  }
+
   /** Replaces the shared sum with another peer's snapshot. Throws MESSAGE_INVALID, and then changes nothing. */
   adopt(adoption: Adoption): Promise<readonly Drift[]> {
     const { pool, pause } = this.#components;
@@ -256,8 +268,11 @@ export class AccumulatorHost implements UpdateReader {
   }
 
   *#adopt({ snapshot, vector, replay, abandoned }: Adoption): SlicedTask<readonly Drift[]> {
-    if (yield* this.#snapshots.adopt(snapshot, vector))
+    const decode = ({ origin, bytes }: ArrivedFrame) =>
+      this.#decoded.read(origin, bytes, this.#components.clock.nowMs()).delta;
+    if (yield* this.#snapshots.adopt(snapshot, vector, abandoned?.merge, decode))
       for (const listener of this.#listeners) listener.onDiscarded?.();
+    if (abandoned?.merge !== undefined) for (const listener of this.#listeners) listener.onMerged?.();
     if (abandoned !== null)
       this.accumulator.abandonOrigin(abandoned.above, this.#deltasOf(abandoned.updates), abandoned.next);
     this.detector?.rebase();

@@ -3,6 +3,7 @@ import type { OriginKey } from '../../src/sum/origin.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import type { Adoption } from '../accumulator/accumulator-host.ts';
+import type { SplitBase } from '../accumulator/vectors/split-base.ts';
 
 type Entries = readonly (readonly [OriginKey, number])[];
 
@@ -16,6 +17,8 @@ export interface AdoptionPlan {
    * The number of other peers' updates that are in neither the snapshot nor the replay. Their owners republish them.
    */
   readonly othersGivenUp: number;
+  /** The number of this peer's own updates that are in the snapshot or the replay. */
+  readonly ownKept: number;
   /** The number of this peer's own updates that are in neither the snapshot nor the replay. */
   readonly ownDropped: number;
   /**
@@ -45,11 +48,12 @@ export function planAdoption({ origin: own, arrived, log }: LocalUpdates, snapsh
     }
     dropped += Math.max(0, sequence - after.get(origin));
   }
-  const ownDropped = Math.max(0, arrived.get(own) - after.get(own));
+  const ownKept = after.get(own);
+  const ownDropped = Math.max(0, arrived.get(own) - ownKept);
   const putBack = ownDropped > 0 ? [...entriesFrom(log, own, log.floor(own))] : [];
   const putBackAbove = putBack[0]?.from ?? arrived.get(own);
   const othersGivenUp = dropped - ownDropped;
-  return { vector: [...after.entries()], replay, othersGivenUp, ownDropped, putBack, putBackAbove };
+  return { vector: [...after.entries()], replay, othersGivenUp, ownKept, ownDropped, putBack, putBackAbove };
 }
 
 /** Returns the number of updates that the peer would drop under this plan. */
@@ -57,15 +61,30 @@ export function droppedUpdates({ othersGivenUp, ownDropped }: AdoptionPlan): num
   return othersGivenUp + ownDropped;
 }
 
-/** Converts a plan to instructions for the accumulator. `next` is the new origin, or null if no updates are dropped. */
-export function adoptionOf({ bytes, vector }: FetchedSnapshot, plan: AdoptionPlan, next: OriginKey | null): Adoption {
-  const { replay, putBack, putBackAbove } = plan;
-  return { snapshot: bytes, vector, replay, abandoned: next && { above: putBackAbove, updates: putBack, next } };
+/**
+ * Converts a plan to instructions for the accumulator.
+ *
+ * @param next The new origin, or null if no updates are dropped.
+ * @param base Without it, only the dropped updates that are still in the log are kept.
+ */
+export function adoptionOf(
+  { bytes, vector }: FetchedSnapshot,
+  plan: AdoptionPlan,
+  next: OriginKey | null,
+  base: SplitBase | null,
+): Adoption {
+  const { replay, putBack, putBackAbove, ownKept, ownDropped } = plan;
+  const kept =
+    base === null
+      ? { above: putBackAbove, updates: putBack }
+      : { above: ownKept, updates: [], merge: { base, share: ownDropped / droppedUpdates(plan), replayed: replay } };
+  return { snapshot: bytes, vector, replay, abandoned: next && { ...kept, next } };
 }
 
 /** Returns the counts for the `adopted` event. */
-export function countsOf({ putBack, ownDropped, othersGivenUp }: AdoptionPlan) {
-  return { putBack: putBack.length, lost: ownDropped - putBack.length, othersGivenUp };
+export function countsOf({ putBack, ownDropped, othersGivenUp }: AdoptionPlan, isMerged: boolean) {
+  const kept = isMerged ? ownDropped : putBack.length;
+  return { putBack: kept, lost: ownDropped - kept, othersGivenUp };
 }
 
 /**

@@ -24,6 +24,7 @@ import type { Members } from '../membership/members.ts';
 import type { SwarmClock } from '../progress/swarm-clock.ts';
 import { type AdoptionPlan, adoptionOf, countsOf, droppedUpdates, mayAdopt, planAdoption } from './adoption.ts';
 import { LogGaps } from './log-gaps.ts';
+import type { SplitBases } from './split-bases.ts';
 
 /**
  * How long a training peer waits before requesting a snapshot. In that time, another log may fill the gap, or a source
@@ -51,6 +52,8 @@ export interface CatchUpComponents {
   readonly inbox: Inbox;
   readonly log: UpdateLog;
   readonly feeds: Feeds;
+  /** Omitted if the strategy does not merge the sides of a split. */
+  readonly bases?: SplitBases | undefined;
   readonly swarm: SwarmClock;
   readonly reporter: EventReporter;
 }
@@ -209,21 +212,30 @@ export class CatchUp {
   }
 
   async #takeOver({ accumulator: snapshot, source, startMs }: Fetched, plan: AdoptionPlan): Promise<readonly Drift[]> {
-    const { identity, inbox, feeds, accumulator, clock, reporter } = this.#components;
+    const { identity, inbox, feeds, accumulator, clock, reporter, bases } = this.#components;
     // Other peers ignore a status whose version vector has gone backward, unless it comes from a new origin.
     const next = droppedUpdates(plan) > 0 ? identity.drawOrigin() : null;
-    const drifts = await accumulator.adopt(adoptionOf(snapshot, plan, next));
+    const mayMerge = plan.ownDropped > 0 && !this.#damaged && bases !== undefined;
+    const base = mayMerge ? bases.nearest(new VersionVector(snapshot.vector), droppedUpdates(plan)) : null;
+    const drifts = await accumulator.adopt(adoptionOf(snapshot, plan, next, base));
     inbox.rebase(plan.vector);
     this.#init.onMoved();
     this.#logGaps.clear();
     this.#damaged = false;
     if (next !== null) {
+      bases?.clear();
       identity.become(next);
       // Another peer may still have the updates that were dropped.
       feeds.follow(identity.peer);
     }
     const seconds = (clock.nowMs() - startMs) / 1000;
-    reporter.emit({ type: 'adopted', source, bytes: snapshot.snapshotBytes, seconds, ...countsOf(plan) });
+    reporter.emit({
+      type: 'adopted',
+      source,
+      bytes: snapshot.snapshotBytes,
+      seconds,
+      ...countsOf(plan, base !== null),
+    });
     return drifts;
   }
 

@@ -203,6 +203,11 @@ export class Completion {
     const { members, exchange } = node;
     const { inbox, source } = exchange;
     const { alone, awaits, mayResume = false, signal } = init;
+    const isPublishing = () => rounds.hasWork && signal?.aborted === false;
+    const absorb = async () => {
+      await rounds.absorb();
+      while (isPublishing()) await rounds.changes.wait(signal);
+    };
     for (;;) {
       const { activity } = exchange;
       const trainers = new Set(members.trainers().filter(awaits));
@@ -217,8 +222,8 @@ export class Completion {
           mayResume,
           // Updates are also relayed in the direct topology if this peer has no connection to some live peer.
           relayed: exchange.fingerTable !== null || !members.everyLive(({ met }) => met),
-          waiting: () => rounds.hasUnapplied,
-          absorb: () => rounds.absorb(),
+          waiting: () => rounds.hasUnapplied || isPublishing(),
+          absorb,
           announce: () => node.announce(),
         },
       );

@@ -29,7 +29,8 @@ export interface EngineComponents extends SwarmNodeComponents {
   readonly yieldThread: () => Promise<void>;
 }
 
-export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress' | 'onArrival'> {
+export interface EngineInit
+  extends Omit<SwarmNodeInit, 'sendsReceipts' | 'mergesSplits' | 'statePlace' | 'progress' | 'onArrival'> {
   readonly run: RunIdentity;
   readonly planning: Omit<RoundPlannerInit, 'parameters' | 'batchSize' | 'logBytes' | 'isGossip'>;
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
@@ -65,6 +66,7 @@ export class Engine {
     const node = new SwarmNode(components, {
       ...init,
       sendsReceipts: planning.pinned === undefined || planning.measuresLink === true,
+      mergesSplits: planning.pinned === undefined,
       statePlace: store?.place,
       onArrival: (origin, { to, publishedAtMs }, bytes) => {
         this.#forwarder.arrived(origin, to, bytes);
@@ -74,7 +76,8 @@ export class Engine {
       },
       progress: () => ({
         ...init.status(),
-        isStopped: this.#completion.isStopped,
+        // A split that heals late leaves a merge to publish.
+        isStopped: this.#completion.isStopped && !this.rounds.hasWork,
         capacity: this.planner.announcedCapacity,
         forwarder: this.planner.forwarder?.name,
         absentShards: this.#isFinishing ? this.#absentShards() : undefined,

@@ -96,6 +96,11 @@ export class RoundDriver {
     return inbox.waiting > 0 || catchUp.ready;
   }
 
+  /** Whether the background exchange has something to publish. */
+  get hasWork(): boolean {
+    return !this.isStopped && this.#work?.isIdle === false;
+  }
+
   /** Plans the next round. */
   begin(): RoundConditions {
     const { node, clock, planner } = this.#components;
@@ -236,7 +241,7 @@ export class RoundDriver {
     const awaited = AWAITED_ROUNDS * this.#endedPlan.localSteps * this.#config.batchSize;
     const isDue = ({ status, samples }: Member) =>
       (status?.state === 'ready' || status?.state === 'training') && samples < own && samples >= own - awaited;
-    return members.live().some(isDue) || this.hasUnapplied || this.#work?.isIdle === false;
+    return members.live().some(isDue) || this.hasUnapplied || this.hasWork;
   }
 
   /** Warns once about each peer that is blocking this round. */

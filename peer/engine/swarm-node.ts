@@ -46,7 +46,10 @@ export interface SwarmNodeComponents
 export type ClientStatus = Pick<Status, 'confirmedAtSamples' | 'compressionStart' | 'conflict' | 'replica' | 'loop'>;
 
 export interface SwarmNodeInit
-  extends Pick<ExchangeInit, 'sendsReceipts' | 'createDelivery' | 'onArrival' | 'config' | 'logBytes'> {
+  extends Pick<
+    ExchangeInit,
+    'sendsReceipts' | 'mergesSplits' | 'createDelivery' | 'onArrival' | 'config' | 'logBytes'
+  > {
   /** Replaces the default count of the swarm's samples. */
   readonly createSwarmClock?: ((members: Members, config: SwarmConfig) => SwarmClock) | undefined;
   readonly shard: OwnShard;
@@ -247,6 +250,7 @@ export class SwarmNode {
   #checkMembers(): void {
     this.members.detectFailures();
     if (this.#state !== 'left') this.split.check();
+    if (this.#state !== 'joining') this.exchange.bases?.check(this.split.unreachable());
     // While the peer is joining, the bootstrap dials the join addresses.
     this.#neighbors.maintain(this.#state === 'joining' ? [] : this.#init.join);
     // Send pending acknowledgments, because a peer that is shutting down waits for them.

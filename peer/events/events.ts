@@ -279,7 +279,7 @@ export type PeerEvent = { readonly atMs: number; readonly peer: PeerName } & (
       readonly source: PeerName;
       readonly bytes: number;
       readonly seconds: number;
-      /** The number of this peer's updates that were put back into the residual. */
+      /** The number of this peer's updates that were merged or put back into the residual. */
       readonly putBack: number;
       /** The number of this peer's updates that are lost unless another peer still has them. */
       readonly lost: number;

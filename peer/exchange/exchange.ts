@@ -15,6 +15,7 @@ import { isFailure } from '../../src/support/errors.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { ArrivedFrame, PublishedFrame } from '../accumulator/update-frames.ts';
 import { CatchUp, type CatchUpComponents } from '../catch-up/catch-up.ts';
+import { SplitBases } from '../catch-up/split-bases.ts';
 import { DirectFeeds } from '../feeds/direct-feeds.ts';
 import type { FeedRunnerInit } from '../feeds/feed-runner.ts';
 import type { Feeds } from '../feeds/feeds.ts';
@@ -41,8 +42,8 @@ export function defaultLogBytes({ size }: TensorLayout): number {
   return Math.min(MAX_LOG_BYTES, Math.max(MIN_LOG_BYTES, LOG_REPLICAS * size * Float32Array.BYTES_PER_ELEMENT));
 }
 
-export interface ExchangeComponents extends Omit<CatchUpComponents, 'inbox' | 'log' | 'feeds'> {
-  readonly accumulator: CatchUpComponents['accumulator'] & Pick<AccumulatorHost, 'snapshot'>;
+export interface ExchangeComponents extends Omit<CatchUpComponents, 'inbox' | 'log' | 'feeds' | 'bases'> {
+  readonly accumulator: CatchUpComponents['accumulator'] & Pick<AccumulatorHost, 'snapshot' | 'copyBase'>;
   readonly connector: Connector;
   readonly delays: DelayMeter;
   /** Decodes received updates. Defaults to a new reader. */
@@ -57,6 +58,8 @@ export interface ExchangeInit {
   readonly config: SwarmConfig;
   /** Whether to confirm the arrival of each update, from which its publisher measures the link. */
   readonly sendsReceipts: boolean;
+  /** Whether to merge the sides of a network split that has outlasted the logs. */
+  readonly mergesSplits: boolean;
   readonly createDelivery?: ((components: DeliveryComponents) => Delivery) | undefined;
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes?: number | undefined;
@@ -79,6 +82,7 @@ export class Exchange {
   readonly source: UpdateSource;
   readonly feeds: Feeds;
   readonly catchUp: CatchingUp;
+  readonly bases: SplitBases | undefined;
   /** Null if peers trust each other. */
   readonly expulsions: Expulsions | null = null;
   /** The neighbors to subscribe to in the gossip topology. Null in the direct topology. */
@@ -168,10 +172,11 @@ export class Exchange {
     const feeds = this.#delivery.feeds ?? createFeeds();
     this.#releaseFeeds = feeds.hold();
     this.feeds = feeds;
+    this.bases = init.mergesSplits ? new SplitBases({ ...components, log, arrived: this.inbox.arrived }) : undefined;
     this.catchUp =
       this.#delivery.catchUp ??
       new CatchUp(
-        { ...components, inbox: this.inbox, log, feeds },
+        { ...components, inbox: this.inbox, log, feeds, bases: this.bases },
         {
           parameters: layout.size,
           onMentioned: onRemoteCount,
@@ -264,7 +269,7 @@ export class Exchange {
     this.#delivery.stop?.();
     this.#accumulatorSource.stop();
     this.source.stop();
-    await Promise.all([this.catchUp.stop(), this.feeds.stop()]);
+    await Promise.all([this.catchUp.stop(), this.feeds.stop(), this.bases?.stop()]);
   }
 
   #feeds(init: FeedRunnerInit, admits: (peer: PeerName) => boolean): Feeds {

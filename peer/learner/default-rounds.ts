@@ -75,7 +75,9 @@ export class DefaultRounds implements Rounds {
       };
     };
     const random = peerRandom(config.seed, init.shard.known ?? 0).fork('selection');
-    const guard = (delta: Delta) => learner.guard.checkHarm(delta);
+    // The updates in a merge were probed when they were first published.
+    const guard = (delta: Delta, isMerge: boolean) =>
+      isMerge ? learner.guard.checkRange(delta) : learner.guard.checkHarm(delta);
     const encoder = new UpdateEncoder({ host, pool: inlinePool, clock, random, guard, age: new ResidualAge() }, config);
     const partitions = new PartitionSync(
       { network, clock, engine, host, encoder, weights, pause, supervise, progress },

@@ -16,13 +16,14 @@ export interface FlusherComponents {
   readonly engine: Engine;
   readonly pacer: UploadPacer;
   /** Publishes a piece of the model at a rate in bits per entry, and returns the bytes sent. */
-  readonly flush: (piece: Piece, rate: number) => Promise<number>;
+  readonly flush: (piece: Piece, rate: number, isMerge: boolean) => Promise<number>;
 }
 
 /**
  * Publishes the parts of the residual that must arrive in full, however slow the link is:
  * - Values that were clipped to fit in an update.
  * - Jumps, which are weight edits outside the optimizer, such as loading a checkpoint.
+ * - The merge after a long network split. It is sent at once, because the other peers would otherwise learn it again.
  */
 export class Flusher implements BackgroundWork {
   readonly added = new Notifier();
@@ -35,9 +36,11 @@ export class Flusher implements BackgroundWork {
   /** The partitions whose last update clipped its largest values. */
   readonly #clipped = new Set<number>();
   /** The partition that is being published in pieces, and the fraction of it that they have covered. */
-  #begun: { readonly partition: number; readonly done: number } | null = null;
+  #begun: { readonly partition: number; readonly done: number; readonly isMerge: boolean } | null = null;
   #hasChanged = false;
   #isClosing = false;
+  /** The partitions that hold a merge. They are also in `#jumpBits`. */
+  readonly #merged = new Set<number>();
   #isPublishing = false;
 
   constructor(components: FlusherComponents, { layout, exchange }: SwarmConfig) {
@@ -61,6 +64,13 @@ export class Flusher implements BackgroundWork {
     this.#hasChanged = true;
   }
 
+  /** Records that the whole residual holds a merge. */
+  addMerge(): void {
+    this.addJump({ low: 0, high: this.#size });
+    for (const partition of this.#jumpBits.keys()) this.#merged.add(partition);
+    this.added.notify();
+  }
+
   /** Whether a range of the residual holds a weight edit that has not been fully published. */
   hasJump(range: Range): boolean {
     return this.#overlaps(range).some(({ partition }) => this.#jumpBits.has(partition));
@@ -71,7 +81,7 @@ export class Flusher implements BackgroundWork {
     for (const { partition, share } of this.#overlaps(range)) {
       const owed = (this.#jumpBits.get(partition) ?? 0) - share * rate;
       if (owed > 0) this.#jumpBits.set(partition, owed);
-      else this.#jumpBits.delete(partition);
+      else for (const pending of [this.#jumpBits, this.#merged]) pending.delete(partition);
       if (share === 1) this.#clipped.delete(partition);
     }
   }
@@ -108,19 +118,20 @@ export class Flusher implements BackgroundWork {
     const backlog = isPaced ? uplink.closingBacklog() : uplink.backlog();
     if (!isAlone && (backlog > 1 || uplink.available(wanted) < wanted)) return null;
     const rate = isAlone ? Number.POSITIVE_INFINITY : MAX_RATE;
-    const done = this.#begun?.done ?? 0;
+    const { done, isMerge } = this.#begun ?? { done: 0, isMerge: this.#merged.has(partition) };
     if (done === 0) this.published(partitionRange(partition, this.#partitions, this.#size), rate);
     const { piece, share } = pacer.next(partition, done, isPaced ? bytes : 0);
-    this.#begun = done + share < 1 ? { partition, done: done + share } : null;
+    this.#begun = done + share < 1 ? { partition, done: done + share, isMerge } : null;
     this.#isPublishing = true;
-    return flush(piece, rate).then((sentBytes) => {
+    return flush(piece, rate, isMerge).then((sentBytes) => {
       if (isPaced) pacer.sent(sentBytes);
       this.#isPublishing = false;
     });
   }
 
   get #next(): number | undefined {
-    const [partition] = this.#clipped.size > 0 || !this.#isClosing ? this.#clipped : this.#jumpBits.keys();
+    const due = this.#isClosing ? this.#jumpBits.keys() : this.#merged;
+    const [partition] = this.#clipped.size > 0 ? this.#clipped : due;
     return this.#begun?.partition ?? partition;
   }
 

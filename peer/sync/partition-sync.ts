@@ -141,7 +141,7 @@ export class PartitionSync {
     this.conflicts = conflicts;
     this.schedule = new ReplicaSchedule(node);
     this.pacer = new UploadPacer(clock, config);
-    this.flusher = new Flusher({ engine, pacer: this.pacer, flush: (piece, rate) => this.#flush(piece, rate) }, config);
+    this.flusher = new Flusher({ engine, pacer: this.pacer, flush: (...args) => this.#flush(...args) }, config);
     this.variates =
       config.maxUpdateNorm === null ? new ControlVariates({ ...components, conflicts, isCommon }, layout) : null;
     this.fairness = new Fairness({ node, conflicts, variates: this.variates }, init);
@@ -165,6 +165,7 @@ export class PartitionSync {
   start(): void {
     this.variates?.start();
     this.#components.host.addListener(this.#recorder);
+    this.#components.host.addListener({ onMerged: () => this.flusher.addMerge() });
   }
 
   /**
@@ -393,8 +394,12 @@ export class PartitionSync {
     }));
   }
 
-  async #flush(piece: Piece, rate: number): Promise<number> {
-    const { bytes } = await this.#send([{ ...piece, samples: this.#publishedSamples }], { rate, isStreamed: false });
+  async #flush(piece: Piece, rate: number, isMerge: boolean): Promise<number> {
+    const { bytes } = await this.#send([{ ...piece, samples: this.#publishedSamples }], {
+      rate,
+      isStreamed: false,
+      isMerge,
+    });
     this.#components.engine.uplink.spend(bytes);
     await this.#betweenUpdates();
     return bytes;

@@ -146,13 +146,18 @@ export class UpdateGuard {
 
   /** Like `check`, without comparing the update with earlier ones. That suits updates whose size follows the link. */
   async checkHarm(delta: Delta, norm = deltaNorm(delta), isSpike = false): Promise<void> {
-    if (overflows(this.#accumulator, delta)) {
-      throw diverged('an update would push a weight out of the fixed-point range');
-    }
+    this.checkRange(delta);
     if (norm === 0) return;
     if (isSpike || this.#probation.isActive) await this.#probe(delta, MAX_SUSPECT_HARM);
     else if (norm > this.#largeNorm) await this.#probe(delta, MAX_HARM);
     else this.#harm = 0;
+  }
+
+  /** Throws TRAINING_DIVERGED if the update would overflow a weight. */
+  checkRange(delta: Delta): void {
+    if (overflows(this.#accumulator, delta)) {
+      throw diverged('an update would push a weight out of the fixed-point range');
+    }
   }
 
   /** Records a round that did not diverge. */

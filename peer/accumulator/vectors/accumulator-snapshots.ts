@@ -15,12 +15,14 @@ import {
   zeroFingerprint,
 } from '../../../src/sum/fingerprint.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
+import type { LogEntry } from '../../../src/sum/update-log.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 import type { ByteStore } from '../../../src/support/spool.ts';
 import { type Checkpoint, type CheckpointHead, readFloats } from '../../checkpoint/checkpoint.ts';
 import { type CheckpointContent, encodeCheckpoint } from '../../checkpoint/checkpoint-format.ts';
 import type { Accumulator } from './accumulator.ts';
+import { type Decode, negated, type SplitBase } from './split-base.ts';
 
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;
@@ -33,6 +35,15 @@ export interface SumCheck {
   readonly fingerprint: string;
   /** Whether the fingerprint matches the updates that were applied. */
   readonly fingerprintHolds: boolean;
+}
+
+/** How to keep what this peer's side of a network split has learned. See `SplitBase`. */
+export interface Merge {
+  readonly base: SplitBase;
+  /** The fraction of the side's change that this peer publishes again. */
+  readonly share: number;
+  /** The updates that are applied again on top of the snapshot, and so must not be merged. */
+  readonly replayed: readonly LogEntry[];
 }
 
 export const hashJob: Job<{ values: Int32Array; offset: number; hashSeed: number }, Fingerprint> = {
@@ -59,15 +70,28 @@ export class AccumulatorSnapshots {
    * Replaces the shared sum with a snapshot, and returns whether that has discarded the residual. Throws MESSAGE_INVALID
    * and changes nothing if the snapshot is corrupt or does not have the announced version vector.
    */
-  *adopt(snapshot: ByteStore, vector: SumCheck['vector']): SlicedTask<boolean> {
+  *adopt(
+    snapshot: ByteStore,
+    vector: SumCheck['vector'],
+    merge: Merge | undefined,
+    decode: Decode,
+  ): SlicedTask<boolean> {
     const reader = new BlockSnapshotReader(snapshot, this.#context);
     if (!new VersionVector(reader.origins.vector).equals(new VersionVector(vector))) {
       throw invalidSnapshot('vector', 'differs from the version vector announced before the transfer');
     }
     // The first pass only validates the blocks.
     for (const _ of reader.blocks()) yield;
-    yield* this.#load(reader.blocks());
-    return this.#accumulator.adopt({ ...reader.origins, values: this.#accumulator.sum.values });
+    const { sum } = this.#accumulator;
+    yield* merge?.base.rewind(new VersionVector(vector), decode) ?? [];
+    for (const entry of merge?.replayed ?? []) {
+      if (entry.to <= sum.vector.get(entry.origin)) sum.shift(negated(decode(entry)));
+      yield;
+    }
+    // This comes first, because it may discard the residual.
+    const isDiscarded = this.#accumulator.adopt({ ...reader.origins, values: sum.values });
+    yield* this.#load(reader.blocks(), merge);
+    return isDiscarded;
   }
 
   /** Encodes a checkpoint. It omits the lookahead, which remembers at most a few rounds. */
@@ -104,8 +128,9 @@ export class AccumulatorSnapshots {
     };
   }
 
-  *#load(blocks: Iterable<Block>): SlicedTask {
+  *#load(blocks: Iterable<Block>, merge?: Merge): SlicedTask {
     for (const { offset, values } of blocks) {
+      merge?.base.merge(offset, values, merge.share);
       this.#accumulator.sum.values.set(values, offset);
       yield;
     }

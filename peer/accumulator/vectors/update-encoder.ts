@@ -34,7 +34,7 @@ export interface UpdateEncoderComponents {
   /** Seeds top-k sampling. */
   readonly random: Random;
   /** Throws TRAINING_DIVERGED if an update must not be published. */
-  readonly guard?: (delta: Delta) => Promise<void>;
+  readonly guard?: (delta: Delta, isMerge: boolean) => Promise<void> | void;
   /**
    * If set, the encoder also measures the residual's age and size for each update. Measuring reads the residual two
    * more times.
@@ -47,6 +47,8 @@ export interface Encoding {
   readonly rate: number;
   /** Whether a sparse update uses the dead-zone quantizer, instead of top-k with signs. */
   readonly isStreamed: boolean;
+  /** Whether the update repeats what was published during a network split. */
+  readonly isMerge?: boolean;
 }
 
 /** Selects and quantizes the updates of the default exchange. It leaves the residual unchanged. */
@@ -72,7 +74,7 @@ export class UpdateEncoder {
     const nowMs = clock.nowMs();
     const range = partitionRange(part.partition, part.partitions, layout.size);
     const update = { ...part, ...clipUpdate(await this.#quantize(range, encoding), range, this.#config) };
-    await guard?.(update.delta);
+    await guard?.(update.delta, encoding?.isMerge ?? false);
     const measures = age?.measure(accumulator, update, { beganMs: nowMs, nowMs }) ?? { residualMs: 0 };
     const isLarge = isClipped(update.delta);
     const { carries } = accumulator.sum;
