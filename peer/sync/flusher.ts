@@ -41,6 +41,7 @@ export class Flusher implements BackgroundWork {
   #isClosing = false;
   /** The partitions that hold a merge. They are also in `#jumpBits`. */
   readonly #merged = new Set<number>();
+  #mergePacer: UploadPacer | null = null;
   #isPublishing = false;
 
   constructor(components: FlusherComponents, { layout, exchange }: SwarmConfig) {
@@ -64,8 +65,9 @@ export class Flusher implements BackgroundWork {
     this.#hasChanged = true;
   }
 
-  /** Records that the whole residual holds a merge. */
-  addMerge(): void {
+  /** Records that the whole residual holds a merge. It has a pacer of its own, because that measures one upload. */
+  addMerge(pacer: UploadPacer): void {
+    this.#mergePacer = pacer;
     this.addJump({ low: 0, high: this.#size });
     for (const partition of this.#jumpBits.keys()) this.#merged.add(partition);
     this.added.notify();
@@ -107,18 +109,19 @@ export class Flusher implements BackgroundWork {
   }
 
   publishNext(): Promise<void> | null {
-    const { engine, pacer, flush } = this.#components;
+    const { engine, flush } = this.#components;
     const { node, uplink } = engine;
     const partition = this.#next;
     if (partition === undefined || node.exchange.catchUp.isStale) return null;
     const isAlone = node.members.live().length === 0;
     const bytes = (MAX_RATE * this.#size) / this.#partitions / 8;
-    const isPaced = this.#isClosing && !isAlone;
+    const { done, isMerge } = this.#begun ?? { done: 0, isMerge: this.#merged.has(partition) };
+    const pacer = isMerge ? this.#mergePacer! : this.#components.pacer;
+    const isPaced = (this.#isClosing || isMerge) && !isAlone;
     const wanted = isPaced ? Math.min(bytes, pacer.maxBytes) : bytes;
     const backlog = isPaced ? uplink.closingBacklog() : uplink.backlog();
     if (!isAlone && (backlog > 1 || uplink.available(wanted) < wanted)) return null;
     const rate = isAlone ? Number.POSITIVE_INFINITY : MAX_RATE;
-    const { done, isMerge } = this.#begun ?? { done: 0, isMerge: this.#merged.has(partition) };
     if (done === 0) this.published(partitionRange(partition, this.#partitions, this.#size), rate);
     const { piece, share } = pacer.next(partition, done, isPaced ? bytes : 0);
     this.#begun = done + share < 1 ? { partition, done: done + share, isMerge } : null;

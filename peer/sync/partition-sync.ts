@@ -164,8 +164,9 @@ export class PartitionSync {
   /** Call before the engine joins. */
   start(): void {
     this.variates?.start();
-    this.#components.host.addListener(this.#recorder);
-    this.#components.host.addListener({ onMerged: () => this.flusher.addMerge() });
+    const { host, clock } = this.#components;
+    host.addListener(this.#recorder);
+    host.addListener({ onMerged: () => this.flusher.addMerge(new UploadPacer(clock, this.#init.config)) });
   }
 
   /**
