@@ -169,7 +169,10 @@ export const PEER_WARNINGS = {
     meaning: 'The score no longer meets the target after the last updates, so training resumes.',
     level: 'routine',
   },
-  STATE_UNUSABLE: { meaning: 'A checkpoint or a temporary copy of the weights could not be written. The previous checkpoint is kept. Check the disk.' },
+  STATE_UNUSABLE: {
+    meaning:
+      'A checkpoint or a temporary copy of the weights could not be written. The previous checkpoint is kept. Check the disk.',
+  },
 } as const satisfies Record<string, WarningKind>;
 
 export type RunWarningCode = keyof typeof RUN_WARNINGS;
