@@ -141,7 +141,7 @@ export class PartitionSync {
     this.conflicts = conflicts;
     this.schedule = new ReplicaSchedule(node);
     this.pacer = new UploadPacer(clock, config);
-    this.flusher = new Flusher({ engine, pacer: this.pacer, flush: (piece, rate) => this.#flush(piece, rate) }, config);
+    this.flusher = new Flusher({ engine, pacer: this.pacer, flush: (...args) => this.#flush(...args) }, config);
     this.variates =
       config.maxUpdateNorm === null ? new ControlVariates({ ...components, conflicts, isCommon }, layout) : null;
     this.fairness = new Fairness({ node, conflicts, variates: this.variates }, init);
@@ -164,7 +164,9 @@ export class PartitionSync {
   /** Call before the engine joins. */
   start(): void {
     this.variates?.start();
-    this.#components.host.addListener(this.#recorder);
+    const { host, clock } = this.#components;
+    host.addListener(this.#recorder);
+    host.addListener({ onMerged: () => this.flusher.addMerge(new UploadPacer(clock, this.#init.config)) });
   }
 
   /**
@@ -393,8 +395,12 @@ export class PartitionSync {
     }));
   }
 
-  async #flush(piece: Piece, rate: number): Promise<number> {
-    const { bytes } = await this.#send([{ ...piece, samples: this.#publishedSamples }], { rate, isStreamed: false });
+  async #flush(piece: Piece, rate: number, isMerge: boolean): Promise<number> {
+    const { bytes } = await this.#send([{ ...piece, samples: this.#publishedSamples }], {
+      rate,
+      isStreamed: false,
+      isMerge,
+    });
     this.#components.engine.uplink.spend(bytes);
     await this.#betweenUpdates();
     return bytes;
