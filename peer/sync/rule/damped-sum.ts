@@ -12,8 +12,8 @@ import { createTensorState, rowRecord, type TensorState } from './tensor-state.t
 
 /** With non-IID shards, a replica starts each pass at `shared weights - CENTERING * its last change`. */
 const CENTERING = 0.5;
-/** A residual counts as noise if the rule lets its mean row decay to less than this. Independent steps give 0.95. */
-const NOISE_DECAY = 0.96;
+/** Steps count as independent if the rule lets the residual's mean row decay to less than this. The limit is 0.95. */
+const INDEPENDENT_DECAY = 0.96;
 
 export interface SyncConditions extends SwarmCounts {
   /** See `fairWeight`. */
@@ -128,8 +128,7 @@ export class DampedSum {
   /** Compares a change and its dominant part with the received updates. It reads only the sampled entries. */
   observe(block: Block, { factors }: BlockPlan, peers: number, change: Float32Array, dominant: Float32Array): void {
     const contributionAt = (at: number) => factors.gain * (change[at]! - dominant[at]!) + (1 / peers) * dominant[at]!;
-    if (dominant !== change && peers > LINEAR_PEERS)
-      this.similarity.addResponse(this.response, block, (at) => contributionAt(at) / this.#unit);
+    if (dominant !== change) this.similarity.addResponse(this.response, block, (at) => contributionAt(at) / this.#unit);
     this.similarity.measureCorrelation(block, change, dominant);
   }
 
@@ -156,7 +155,7 @@ export class DampedSum {
       decays += rowFactors.decay;
       return rowFactors;
     });
-    measures.isNoisy = conditions.conflict === 0 && decays < NOISE_DECAY * block.energies.length;
+    measures.isIndependent = conditions.conflict === 0 && decays < INDEPENDENT_DECAY * block.energies.length;
     return coefficients;
   }
 

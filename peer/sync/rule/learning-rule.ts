@@ -193,9 +193,11 @@ export class LearningRule {
     return !isTable && overlap === 1;
   }
 
-  /** The tensors whose residual is mostly sampling noise. */
+  /** The tensors whose residual is mostly sampling noise, in directions in which the loss is flat. */
   get noisyRanges(): Range[] {
-    return this.#tensors.filter(({ state }) => state.measures.isNoisy).map(({ view }) => view);
+    return this.#tensors.flatMap(({ state, view }, k) =>
+      state.measures.isIndependent && this.#gains[k]!.isFlat ? view : [],
+    );
   }
 
   /** Whether most of the energy since the last call of `takeEnergy` was in sparse tables. */

@@ -36,8 +36,8 @@ export interface Measures {
   correlation: number;
   /** The recent peak of a change's mean square. */
   peak: number;
-  /** Whether the residual comes from independent steps on IID shards, so that it is mostly sampling noise. */
-  isNoisy: boolean;
+  /** Whether the residual comes from independent steps on IID shards, in rows that all peers train. */
+  isIndependent: boolean;
 }
 
 /** The learning rule's state for a tensor. A job writes its own rows of `records`, and gets a copy of `measures`. */
@@ -62,7 +62,7 @@ export function createTensorState(tensor: Placed<SyncedTensor>, pool: JobPool = 
     entryMass: 1,
     correlation: 0,
     peak: 0,
-    isNoisy: false,
+    isIndependent: false,
   };
   const state = { records, rows, pooled, measures };
   rowRecord(state, 'frequency').fill(Number.NaN);
