@@ -51,6 +51,10 @@ export const shrinkCommand = takesTestSet(new Command('shrink'))
       scoreBefore,
       samples,
     } = await shrinkContainer(container, { loss: loss / 100, search }, components);
+    if (smaller.tensors === container.tensors)
+      printNotice(
+        `the model stays as it is, because the test set is too small to measure a loss of ${loss}; raise --loss`,
+      );
     const content = encodeContainer(smaller);
     await saveOutput([[out, content]]);
     const bytes = content.length;

@@ -90,8 +90,7 @@ class MaskedLanguageModel(nn.Module):
     """
 
     def __init__(self, vocabulary: Tensor, lora_rank: int | None) -> None:
-        # These take seconds to import.
-        import peft
+        # This and peft take seconds to import.
         import transformers
 
         super().__init__()
@@ -100,6 +99,8 @@ class MaskedLanguageModel(nn.Module):
         embeddings = encoder.embeddings
         embeddings.word_embeddings = nn.Embedding.from_pretrained(embeddings.word_embeddings.weight[vocabulary], False)
         if lora_rank is not None:
+            import peft
+
             adapters = peft.LoraConfig(r=lora_rank, lora_alpha=lora_rank, target_modules="all-linear")
             encoder = peft.inject_adapter_in_model(adapters, encoder)
         self.encoder = encoder

@@ -205,6 +205,43 @@ scenario('a slow link delivers what matters, however short the run was', SLOW, {
   expect(loops[0]!.warnings).not.toContain('TRAINING_UNPUBLISHED');
 });
 
+/** Trains a matrix toward the target with noisy steps, and returns the steps that `finish` takes, and what it leaves. */
+async function finishNoisy(loops: readonly SimulatedLoop[], world: LoopWorld, curved: readonly number[]) {
+  const training = loops.map((loop, shard) => {
+    const noise = seededRandom(shard);
+    return loop.train(400, () => {
+      pull(loop, curved, 0.03);
+      for (let at = 0; at < MATRIX.size; at++) loop.weights[at]! += 0.02 * noise.normal();
+    });
+  });
+  await Promise.all(training);
+  const [before, beganMs] = [Math.min(...loops.map((loop) => errorOf(loop, curved))), world.clock.nowMs()];
+  const [result] = await Promise.all(loops.map((loop) => loop.finish()));
+  expect(errorOf(loops[0]!, curved)).toBeLessThan(before + 0.03);
+  expect(loops[0]!.warnings).not.toContain('TRAINING_UNPUBLISHED');
+  return { steps: (world.clock.nowMs() - beganMs) / MATRIX.stepMs, unpublished: result!.report.unpublished! };
+}
+
+const MATRIX = { size: 2 ** 14, shapes: [[128, 128]], outputAxes: ['first' as const], stepMs: 200 };
+const NARROW = { latencyMs: 10, bytesPerSecond: 1_000 };
+
+scenario('noise that the loss does not depend on takes little of a slow link', NARROW, MATRIX, async (loops, world) => {
+  const { steps, unpublished } = await finishNoisy(loops, world, range(0, 128));
+  // Publishing all but 1% takes 86 steps.
+  expect(steps).toBeLessThan(60);
+  expect(unpublished).toBeGreaterThan(0.01);
+  expect(unpublished).toBeLessThan(0.15);
+});
+
+scenario(
+  'a noisy matrix is delivered in full if the loss depends on all of it',
+  NARROW,
+  MATRIX,
+  async (loops, world) => {
+    expect((await finishNoisy(loops, world, range(0, MATRIX.size))).unpublished).toBeLessThanOrEqual(0.01);
+  },
+);
+
 // After one step, the whole change is published like an edit.
 for (const steps of [1, 20]) {
   scenario(
