@@ -30,7 +30,7 @@ import {
 } from './update-frames.ts';
 import { Accumulator, type AccumulatorInit } from './vectors/accumulator.ts';
 import { AccumulatorSnapshots, type ClientState, type Merge, type SumCheck } from './vectors/accumulator-snapshots.ts';
-import { SplitBase } from './vectors/split-base.ts';
+import { type BaseContent, SplitBase } from './vectors/split-base.ts';
 import { UpdateAdder } from './vectors/update-adder.ts';
 
 /** An update covers at most this many parameters, so that none takes long to encode. */
@@ -118,6 +118,8 @@ export class AccumulatorHost implements UpdateReader {
   detector: PoisoningDetector | null = null;
   /** The number of snapshots that have replaced the shared sum. */
   adoptions = 0;
+  /** Whether the residual holds a merge that has not been published yet. */
+  holdsMerge = false;
   /** How many times the received updates have covered the model, including the empty ones. */
   receivedPasses = 0;
   /** The number of operations over the whole model that hold the mutex or wait for it. */
@@ -172,6 +174,7 @@ export class AccumulatorHost implements UpdateReader {
     const info = await this.#components.client.start(checkpoint);
     if (checkpoint !== null) {
       await this.#run(this.#snapshots.restore(checkpoint));
+      this.holdsMerge = checkpoint.holdsMerge ?? false;
       this.detector?.rebase();
     }
     return { ...info, vector: [...this.accumulator.sum.vector.entries()] };
@@ -224,6 +227,22 @@ export class AccumulatorHost implements UpdateReader {
     return this.#runLong(() => runInSlices(SplitBase.copy(this.accumulator, createSpool(), logged), pause));
   }
 
+  /** Copies a saved base to a spool. Throws STATE_UNUSABLE. */
+  restoreBase(content: BaseContent): Promise<SplitBase> {
+    const { createSpool, pause } = this.#components;
+    return runInSlices(SplitBase.restore(this.accumulator, createSpool(), content), pause);
+  }
+
+  /**
+   * Takes up a merge that came with the checkpoint. Call it after catching up, which takes out of the residual what the
+   * earlier process has published since. A peer that is alone cannot know how much that was, and gives the merge up.
+   */
+  resumeMerge(isAlone: boolean): void {
+    if (!this.holdsMerge) return;
+    if (isAlone && this.adoptions === 0) this.accumulator.discardResidual();
+    else this.#onMerged();
+  }
+
   /** Replaces the shared sum with another peer's snapshot. Throws MESSAGE_INVALID, and then changes nothing. */
   adopt(adoption: Adoption): Promise<readonly Drift[]> {
     const { pool, pause } = this.#components;
@@ -272,7 +291,7 @@ export class AccumulatorHost implements UpdateReader {
       this.#decoded.read(origin, bytes, this.#components.clock.nowMs()).delta;
     if (yield* this.#snapshots.adopt(snapshot, vector, abandoned?.merge, decode))
       for (const listener of this.#listeners) listener.onDiscarded?.();
-    if (abandoned?.merge !== undefined) for (const listener of this.#listeners) listener.onMerged?.();
+    if (abandoned?.merge !== undefined) this.#onMerged();
     if (abandoned !== null)
       this.accumulator.abandonOrigin(abandoned.above, this.#deltasOf(abandoned.updates), abandoned.next);
     this.detector?.rebase();
@@ -283,6 +302,11 @@ export class AccumulatorHost implements UpdateReader {
       drifts.push(...this.#apply(this.#take(frame)));
     }
     return drifts;
+  }
+
+  #onMerged(): void {
+    this.holdsMerge = true;
+    for (const listener of this.#listeners) listener.onMerged?.();
   }
 
   #take({ origin, bytes }: ArrivedFrame): LeasedUpdate & { readonly origin: OriginKey } {
@@ -308,7 +332,7 @@ export class AccumulatorHost implements UpdateReader {
     this.#longOperations++;
     const release = await new Promise<() => void>((acquired) => this.mutex(() => new Promise<void>(acquired)));
     try {
-      for (const piece of this.#snapshots.checkpoint(head, state)) {
+      for (const piece of this.#snapshots.checkpoint(head, { ...state, holdsMerge: this.holdsMerge })) {
         yield piece;
         await this.#components.pause();
       }

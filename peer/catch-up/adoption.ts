@@ -1,5 +1,5 @@
 import type { FetchedSnapshot } from '../../protocols/snapshot/snapshot-fetch.ts';
-import type { OriginKey } from '../../src/sum/origin.ts';
+import { isOf, type OriginKey, peerOf } from '../../src/sum/origin.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import type { Adoption } from '../accumulator/accumulator-host.ts';
@@ -14,9 +14,13 @@ export interface AdoptionPlan {
   /** Updates that the snapshot lacks and that can be replayed from the local log, in order for each origin. */
   readonly replay: readonly LogEntry[];
   /**
-   * The number of other peers' updates that are in neither the snapshot nor the replay. Their owners republish them.
+   * The number of other origins' updates that are in neither the snapshot nor the replay. Their owners republish them.
    */
   readonly othersGivenUp: number;
+  /** How many of those this peer has published under a former origin, as before a restart. */
+  readonly formerDropped: number;
+  /** The number of updates that remain of each such origin. */
+  readonly formerKept: Entries;
   /** The number of this peer's own updates that are in the snapshot or the replay. */
   readonly ownKept: number;
   /** The number of this peer's own updates that are in neither the snapshot nor the replay. */
@@ -40,20 +44,36 @@ export interface LocalUpdates {
 export function planAdoption({ origin: own, arrived, log }: LocalUpdates, snapshot: Entries): AdoptionPlan {
   const after = new VersionVector(snapshot);
   const replay: LogEntry[] = [];
+  const formerKept: [OriginKey, number][] = [];
   let dropped = 0;
+  let formerDropped = 0;
   for (const [origin, sequence] of arrived.entries()) {
     for (const entry of entriesFrom(log, origin, after.get(origin))) {
       replay.push(entry);
       after.advance(origin, entry.to);
     }
-    dropped += Math.max(0, sequence - after.get(origin));
+    const lacking = Math.max(0, sequence - after.get(origin));
+    dropped += lacking;
+    if (lacking === 0 || origin === own || !isOf(origin, peerOf(own))) continue;
+    formerDropped += lacking;
+    formerKept.push([origin, after.get(origin)]);
   }
   const ownKept = after.get(own);
   const ownDropped = Math.max(0, arrived.get(own) - ownKept);
   const putBack = ownDropped > 0 ? [...entriesFrom(log, own, log.floor(own))] : [];
   const putBackAbove = putBack[0]?.from ?? arrived.get(own);
   const othersGivenUp = dropped - ownDropped;
-  return { vector: [...after.entries()], replay, othersGivenUp, ownKept, ownDropped, putBack, putBackAbove };
+  return {
+    vector: [...after.entries()],
+    replay,
+    othersGivenUp,
+    formerDropped,
+    formerKept,
+    ownKept,
+    ownDropped,
+    putBack,
+    putBackAbove,
+  };
 }
 
 /** Returns the number of updates that the peer would drop under this plan. */
@@ -73,18 +93,20 @@ export function adoptionOf(
   next: OriginKey | null,
   base: SplitBase | null,
 ): Adoption {
-  const { replay, putBack, putBackAbove, ownKept, ownDropped } = plan;
+  const { replay, putBack, putBackAbove, ownKept, ownDropped, formerDropped, formerKept } = plan;
+  const share = (ownDropped + formerDropped) / droppedUpdates(plan);
   const kept =
     base === null
       ? { above: putBackAbove, updates: putBack }
-      : { above: ownKept, updates: [], merge: { base, share: ownDropped / droppedUpdates(plan), replayed: replay } };
+      : { above: ownKept, updates: [], merge: { base, share, replayed: replay, formerKept } };
   return { snapshot: bytes, vector, replay, abandoned: next && { ...kept, next } };
 }
 
 /** Returns the counts for the `adopted` event. */
-export function countsOf({ putBack, ownDropped, othersGivenUp }: AdoptionPlan, isMerged: boolean) {
-  const kept = isMerged ? ownDropped : putBack.length;
-  return { putBack: kept, lost: ownDropped - kept, othersGivenUp };
+export function countsOf({ putBack, ownDropped, othersGivenUp, formerDropped }: AdoptionPlan, isMerged: boolean) {
+  return isMerged
+    ? { putBack: ownDropped + formerDropped, lost: 0, othersGivenUp: othersGivenUp - formerDropped }
+    : { putBack: putBack.length, lost: ownDropped - putBack.length, othersGivenUp };
 }
 
 /**

@@ -215,7 +215,7 @@ export class CatchUp {
     const { identity, inbox, feeds, accumulator, clock, reporter, bases } = this.#components;
     // Other peers ignore a status whose version vector has gone backward, unless it comes from a new origin.
     const next = droppedUpdates(plan) > 0 ? identity.drawOrigin() : null;
-    const mayMerge = plan.ownDropped > 0 && !this.#damaged && bases !== undefined;
+    const mayMerge = plan.ownDropped + plan.formerDropped > 0 && !this.#damaged && bases !== undefined;
     const base = mayMerge ? bases.nearest(new VersionVector(snapshot.vector), droppedUpdates(plan)) : null;
     const drifts = await accumulator.adopt(adoptionOf(snapshot, plan, next, base));
     inbox.rebase(plan.vector);

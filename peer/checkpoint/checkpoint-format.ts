@@ -1,13 +1,11 @@
-import { createHash } from 'node:crypto';
 import * as z from 'zod';
-import { packTuple } from '../../protocols/flat-tuple.ts';
 import { MAX_SAMPLES_PEERS } from '../../protocols/snapshot/constants.ts';
 import { encodeLedger, LANES_PER_SHARE, ledgerField } from '../../protocols/status/data-ledger.ts';
 import { decodeDescription, encodeDescription } from '../../protocols/tensors/messages.ts';
 import { countField, hexField } from '../../protocols/tuples.ts';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
-import { PIECE_BYTES, piecesOf, type ReadableBytes, sectionOf } from '../../src/support/spool.ts';
+import { PIECE_BYTES, type ReadableBytes, sectionOf } from '../../src/support/spool.ts';
 import {
   type Checkpoint,
   type CheckpointHead,
@@ -19,13 +17,16 @@ import {
 } from './checkpoint.ts';
 import {
   bytesField,
+  encodeHead,
   formerOriginsField,
   HASH_BYTES,
-  LENGTH_BYTES,
   MAGIC_BYTES,
+  magicOf,
   samplesField,
   splitBody,
   splitHead,
+  verifyHash,
+  withHash,
 } from './checkpoint-fields.ts';
 import { openLoopCheckpoint, openTupleCheckpoint } from './released-formats.ts';
 
@@ -70,14 +71,18 @@ const headSchema = z.tuple([
   z
     .array(z.tuple([countField, countField]))
     .max(MAX_PEERS)
+    .nullable()
     .optional(),
-  // Since version 6: whether the peers disagreed at first, and the account of shared data.
+  // Since version 6: whether the peers disagreed at first, the account of shared data, and `holdsMerge`.
   z.literal([0, 1]).nullable().optional(),
-  ledgerField(MAX_PEERS * LANES_PER_SHARE).optional(),
+  ledgerField(MAX_PEERS * LANES_PER_SHARE)
+    .nullable()
+    .optional(),
+  z.literal([0, 1]).optional(),
 ]);
 
 /** The part of a checkpoint that the accumulator provides. */
-export interface CheckpointContent extends Pick<Checkpoint, 'progress' | 'abandoned' | 'returned'> {
+export interface CheckpointContent extends Pick<Checkpoint, 'progress' | 'abandoned' | 'returned' | 'holdsMerge'> {
   readonly residual: Float32Array;
   readonly optimizer: readonly Float32Array[];
   readonly methods?: SavedMethods;
@@ -91,12 +96,7 @@ export interface CheckpointContent extends Pick<Checkpoint, 'progress' | 'abando
  * the shared sum must not.
  */
 export function* encodeCheckpoint(head: CheckpointHead, content: CheckpointContent): Generator<Uint8Array> {
-  const hash = createHash('sha256');
-  for (const piece of piecesOfCheckpoint(head, content)) {
-    hash.update(piece);
-    yield piece;
-  }
-  yield hash.digest();
+  yield* withHash(piecesOfCheckpoint(head, content));
 }
 
 /** Whether a file that begins with these bytes is a learner's checkpoint, or one of the current format. */
@@ -106,17 +106,7 @@ export function isCheckpoint(head: Uint8Array): boolean {
 
 /** Throws MESSAGE_INVALID if a checkpoint is truncated, corrupt, or in an unknown format. */
 export function* verifyCheckpoint(file: ReadableBytes): SlicedTask {
-  const { hasLeadingHash } = formatOf(file);
-  const hashAt = hasLeadingHash ? MAGIC_BYTES : file.length - HASH_BYTES;
-  const covered = hasLeadingHash ? sectionOf(file, hashAt + HASH_BYTES, file.length) : sectionOf(file, 0, hashAt);
-  const hash = createHash('sha256');
-  for (const piece of piecesOf(covered)) {
-    hash.update(piece);
-    yield;
-  }
-  if (!hash.digest().equals(file.subarray(hashAt, hashAt + HASH_BYTES))) {
-    throw invalidCheckpoint('checksum', 'does not match, so the file is corrupt');
-  }
+  yield* verifyHash(file, formatOf(file).hasLeadingHash);
 }
 
 /**
@@ -129,8 +119,7 @@ export function openCheckpoint(file: ReadableBytes, parameters: number): Checkpo
 }
 
 function formatOf(file: ReadableBytes): Format {
-  if (file.length < MAGIC_BYTES + LENGTH_BYTES + HASH_BYTES) throw invalidCheckpoint('length', 'the file is truncated');
-  const format = formats.get(Buffer.from(file.subarray(0, MAGIC_BYTES)).toString('latin1'));
+  const format = formats.get(magicOf(file));
   if (format !== undefined) return format;
   throw invalidCheckpoint('version', 'the file is not a checkpoint, or was written by a later release');
 }
@@ -138,9 +127,8 @@ function formatOf(file: ReadableBytes): Format {
 function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: CheckpointContent): Generator<Uint8Array> {
   const { progress, residual, optimizer, methods = NO_METHODS } = content;
   const disagreed = head.absences?.disagreedAtFirst;
-  const { skew = null, missedSteps = [] } = head.absences ?? {};
-  const absences = [skew, missedSteps, disagreed === undefined ? null : Number(disagreed)];
-  const packed = packTuple([
+  const { skew = null, missedSteps = null } = head.absences ?? {};
+  yield encodeHead(MAGIC, [
     run.kind === 'manifest' ? Buffer.from(run.digest, 'hex') : null,
     run.kind === 'manifest' ? Buffer.from(run.json!) : encodeDescription(run.description),
     head.shard,
@@ -155,12 +143,12 @@ function* piecesOfCheckpoint({ run, ...head }: CheckpointHead, content: Checkpoi
     head.dataDigest ?? null,
     run.kind === 'manifest' ? (run.elapsedMs ?? null) : null,
     [methods.strategy.length, methods.learner.length],
-    ...(head.absences || head.data ? absences : []),
-    ...(head.data ? [encodeLedger(head.data)] : []),
+    skew,
+    missedSteps,
+    disagreed === undefined ? null : Number(disagreed),
+    head.data ? encodeLedger(head.data) : null,
+    content.holdsMerge ? 1 : 0,
   ]);
-  const length = Buffer.alloc(LENGTH_BYTES);
-  length.writeUInt32BE(packed.length);
-  yield Buffer.concat([Buffer.from(MAGIC, 'latin1'), length, packed]);
   yield* [methods.strategy, methods.learner].filter(({ length }) => length > 0);
   const floats = PIECE_BYTES / Float32Array.BYTES_PER_ELEMENT;
   for (const vector of [residual, ...optimizer]) {
@@ -177,7 +165,7 @@ function openCurrent(file: ReadableBytes): Checkpoint {
   const { fields, body } = splitHead(file, headSchema);
   const [digest, described, shard, rounds, samples, samplesOfOthers, [round, drawn, atMs], ...rest] = fields;
   const [abandoned, returned, parameters, optimizerSize, dataDigest, elapsedMs, methodSizes = [0, 0], ...more] = rest;
-  const [skew = null, missedSteps, disagreed = null, data] = more;
+  const [skew = null, missedSteps, disagreed = null, data, merge] = more;
   const run: SavedRun =
     digest === null
       ? { kind: 'loop', description: decodeDescription(described) }
@@ -198,5 +186,5 @@ function openCurrent(file: ReadableBytes): Checkpoint {
   if (restAt > body.length) throw invalidCheckpoint('state', 'is truncated');
   const methods = { strategy: sectionOf(body, 0, learnerAt), learner: sectionOf(body, learnerAt, restAt) };
   const sections = splitBody(sectionOf(body, restAt, body.length), parameters, optimizerSize);
-  return { head, progress: { round, drawn, atMs }, abandoned, returned, methods, ...sections };
+  return { head, progress: { round, drawn, atMs }, abandoned, returned, methods, holdsMerge: merge === 1, ...sections };
 }

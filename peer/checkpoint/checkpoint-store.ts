@@ -14,13 +14,16 @@ export interface CheckpointStore {
   load(): Promise<ReadableBytes | null>;
   /** Atomically replaces the previous checkpoint, and returns the size of the new one. */
   save(checkpoint: EncodedCheckpoint): Promise<number>;
+  /** Returns a store for another file next to the checkpoint. Omitted if there is room for only one. */
+  sibling?(name: string): CheckpointStore;
 }
 
 /** Creates a store that keeps a peer's latest checkpoint in its state folder. */
-export function checkpointFile(disk: Disk, folder: string): CheckpointStore {
-  const place = join(folder, 'checkpoint');
+export function checkpointFile(disk: Disk, folder: string, name = 'checkpoint'): CheckpointStore {
+  const place = join(folder, name);
   return {
     place,
+    sibling: (other) => checkpointFile(disk, folder, other),
     async load() {
       const file = await withStateErrors(place, disk.open(place));
       return file && contentOfFile(file);

@@ -1,10 +1,13 @@
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
 import { type PeerName, peerOf } from '../../src/sum/origin.ts';
+import { VersionVector } from '../../src/sum/version-vector.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost, AccumulatorInfo } from '../accumulator/accumulator-host.ts';
+import type { SplitBases } from '../catch-up/split-bases.ts';
+import { BaseFiles } from '../checkpoint/base-files.ts';
 import { type CheckpointHead, invalidCheckpoint, maxCheckpointBytes, type SavedRun } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import {
@@ -27,7 +30,9 @@ const MIN_INTERVAL_RATIO = 20;
 
 export interface CheckpointerComponents {
   readonly clock: Clock;
-  readonly accumulator: Pick<AccumulatorHost, 'start' | 'checkpoint'>;
+  readonly accumulator: Pick<AccumulatorHost, 'start' | 'checkpoint' | 'restoreBase'>;
+  /** Omitted if the strategy does not merge the sides of a split. */
+  readonly bases?: SplitBases | undefined;
   /** Null if checkpoints are disabled. */
   readonly store: CheckpointStore | null;
   readonly swarm: SwarmClock;
@@ -60,6 +65,8 @@ export interface CheckpointerInit {
 export class Checkpointer {
   readonly #components: CheckpointerComponents;
   readonly #init: CheckpointerInit;
+  readonly #baseFiles: BaseFiles;
+  readonly #pause: () => Promise<void>;
   #nextMs: number;
   #writing: Promise<void> | null = null;
   /** The error of the latest write. */
@@ -70,6 +77,8 @@ export class Checkpointer {
   constructor(components: CheckpointerComponents, init: CheckpointerInit) {
     this.#components = components;
     this.#init = init;
+    this.#pause = components.pause ?? (async () => {});
+    this.#baseFiles = new BaseFiles({ ...components, pause: this.#pause });
     this.#nextMs = components.clock.nowMs() + init.everyMs;
   }
 
@@ -104,6 +113,8 @@ export class Checkpointer {
     const { rounds, samples, samplesOfOthers, absences, data } = found.head;
     if (data !== undefined) this.#components.data.restore(data);
     if (absences !== undefined) this.#components.absences.restore(absences);
+    const vector = new VersionVector(info.vector);
+    this.#components.bases?.restore(await this.#baseFiles.load(vector, this.#init.parameters), vector);
     counters.rounds = rounds;
     swarm.recordOwn(samples);
     for (const [name, count] of samplesOfOthers) swarm.recordSecondhand(name, count);
@@ -115,6 +126,11 @@ export class Checkpointer {
   async saveIfDue(): Promise<void> {
     const { store, clock } = this.#components;
     if (store !== null && this.#writing === null && clock.nowMs() >= this.#nextMs) await this.#make(store);
+  }
+
+  /** Makes the next checkpoint due. */
+  saveSoon(): void {
+    this.#nextMs = this.#components.clock.nowMs();
   }
 
   /** Creates a checkpoint immediately and waits until it is written. Returns whether it was. */
@@ -143,7 +159,7 @@ export class Checkpointer {
     const { run, shard, parameters } = this.#init;
     const file = await store.load();
     if (file === null) return;
-    await runInSlices(verifyCheckpoint(file), this.#components.pause ?? (async () => {}));
+    await runInSlices(verifyCheckpoint(file), this.#pause);
     const { head, methods } = openCheckpoint(file, parameters);
     await run.requireSame(head.run, store.place);
     if (file.length - methods.strategy.length - methods.learner.length > maxCheckpointBytes(parameters))
@@ -162,15 +178,17 @@ export class Checkpointer {
 
   /** Creates a checkpoint and starts writing it. */
   async #make(store: CheckpointStore): Promise<void> {
-    const { clock, accumulator, swarm, counters, absences, data } = this.#components;
+    const { clock, accumulator, swarm, counters, absences, data, bases } = this.#components;
     const { run, shard, everyMs } = this.#init;
     const startMs = clock.nowMs();
     this.#nextMs = startMs + everyMs;
     const progress = { rounds: counters.rounds, samples: swarm.own, samplesOfOthers: [...swarm.ofOthers()] };
     const head = { ...progress, run: run.describe(), shard: shard.number, dataDigest: this.#dataDigest };
+    // A base is needed for as long as the checkpoint on disk is from before its merge.
+    const kept = bases?.kept ?? [];
     const encoding = accumulator.checkpoint({ ...head, absences: absences.save(), data: data.save() });
     const written = encoding.then(
-      (checkpoint) => this.#write(store, checkpoint, progress.rounds, startMs),
+      (checkpoint) => this.#write(store, checkpoint, progress.rounds, startMs).then(() => this.#baseFiles.save(kept)),
       () => {},
     );
     this.#writing = written.finally(() => {

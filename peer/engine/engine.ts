@@ -108,7 +108,7 @@ export class Engine {
       isTrusted: config.maxUpdateNorm === null,
     });
     const checkpoints = new Checkpointer(
-      { ...metrics, clock, accumulator, store, reporter, pause, absences, data },
+      { ...metrics, clock, accumulator, store, reporter, pause, absences, data, bases: exchange.bases },
       { run, peer: identity.peer, shard, parameters, everyMs: 1000 * checkpointSeconds },
     );
     const allowance = new SendAllowance(clock, { budget: planning.budget, logBytes });
@@ -162,6 +162,9 @@ export class Engine {
       { ...this.#init, ...hooks, sumsSteps: !this.planner.isPinned, absorb: () => this.rounds.absorb(), signal },
     );
     this.coverage.begin(this.#init.config.peers);
+    this.#components.accumulator.resumeMerge(node.members.live().length === 0);
+    if (node.members.contributing() < this.#init.config.peers)
+      node.exchange.bases?.onStartedShort(Array.from(node.metrics.swarm.ofOthers(), ([name]) => name));
     // An untrusted forwarder could withhold updates, and in gossip every peer forwards already.
     const mayForward = this.#init.config.maxUpdateNorm === null && node.exchange.fingerTable === null;
     if (mayForward && !this.planner.isPinned) void this.#choice.run();
@@ -194,6 +197,7 @@ export class Engine {
     this.#isFinishing = true;
     const completeness = await this.#completion.finish(options);
     this.absences.markAbsent(this.#completion.abandoned);
+    if (completeness.complete) this.node.exchange.bases?.dropHealed();
     return completeness;
   }
 

@@ -126,6 +126,8 @@ export class RoundDriver {
     planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);
     this.#waitedMs = 0;
     this.#endedPlan = this.#plan;
+    // A pinned plan publishes a merge like the rest of its residual.
+    if (planner.isPinned) this.#endMerge();
   }
 
   /** Runs a task that publishes, while nothing else changes the shared sum. Its time counts as coding. */
@@ -185,6 +187,7 @@ export class RoundDriver {
     this.#work = work;
     const { signal } = this.#background;
     while (!signal.aborted) {
+      if (work.isIdle) this.#endMerge();
       const publishing = work.publishNext();
       if (publishing !== null) {
         await publishing;
@@ -220,6 +223,12 @@ export class RoundDriver {
       reporter.drifted(await host.absorb(arrived));
     });
     this.changes.notify();
+  }
+
+  #endMerge(): void {
+    const { host, checkpoints } = this.#components;
+    if (host.holdsMerge) checkpoints.saveSoon();
+    host.holdsMerge = false;
   }
 
   /** The most updates that a live subscriber may leave unacknowledged. */

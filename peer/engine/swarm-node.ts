@@ -250,7 +250,7 @@ export class SwarmNode {
   #checkMembers(): void {
     this.members.detectFailures();
     if (this.#state !== 'left') this.split.check();
-    if (this.#state !== 'joining') this.exchange.bases?.check(this.split.unreachable());
+    if (this.#state !== 'joining') this.exchange.bases?.check(this.split.unreachable().map(({ name }) => name));
     // While the peer is joining, the bootstrap dials the join addresses.
     this.#neighbors.maintain(this.#state === 'joining' ? [] : this.#init.join);
     // Send pending acknowledgments, because a peer that is shutting down waits for them.

@@ -86,6 +86,10 @@ export class LoopState implements CheckpointStore {
     return bytes;
   }
 
+  sibling(name: string): CheckpointStore {
+    return checkpointFile(this.#components.disk, this.#folder, name);
+  }
+
   /** Returns the description of a checkpoint's tensors. Throws STATE_UNUSABLE unless they are those of this loop. */
   requireSameModel(run: SavedRun): Description {
     const hint = 'give each model and each peer its own state folder';

@@ -27,7 +27,7 @@ import { type Decode, negated, type SplitBase } from './split-base.ts';
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;
 
-export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress' | 'methods'>;
+export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress' | 'methods' | 'holdsMerge'>;
 
 /** The version vector and the fingerprint of the shared sum. */
 export interface SumCheck {
@@ -44,6 +44,8 @@ export interface Merge {
   readonly share: number;
   /** The updates that are applied again on top of the snapshot, and so must not be merged. */
   readonly replayed: readonly LogEntry[];
+  /** This peer's former origins, whose updates after these sequence numbers are in the merge too. */
+  readonly formerKept: SumCheck['vector'];
 }
 
 export const hashJob: Job<{ values: Int32Array; offset: number; hashSeed: number }, Fingerprint> = {
@@ -91,6 +93,7 @@ export class AccumulatorSnapshots {
     // This comes first, because it may discard the residual.
     const isDiscarded = this.#accumulator.adopt({ ...reader.origins, values: sum.values });
     yield* this.#load(reader.blocks(), merge);
+    for (const kept of merge?.formerKept ?? []) this.#accumulator.abandonFormer(...kept);
     return isDiscarded;
   }
 

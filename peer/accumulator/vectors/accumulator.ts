@@ -135,6 +135,11 @@ export class Accumulator {
     this.#origin = next;
   }
 
+  /** Records that the updates of a former origin after the sequence number `above` are back in the residual. */
+  abandonFormer(origin: OriginKey, above: number): void {
+    this.#history.recordAbandoned(origin, above);
+  }
+
   get size(): number {
     return this.residual.length;
   }

@@ -6,7 +6,7 @@ import type { LogEntry } from '../../../src/sum/update-log.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
 import { asBytes } from '../../../src/support/bytes.ts';
 import type { SlicedTask } from '../../../src/support/sliced-task.ts';
-import { PIECE_BYTES, type Spool } from '../../../src/support/spool.ts';
+import { PIECE_BYTES, piecesOf, type ReadableBytes, type Spool } from '../../../src/support/spool.ts';
 import type { Accumulator } from './accumulator.ts';
 
 const VALUE_BYTES = Int32Array.BYTES_PER_ELEMENT;
@@ -15,6 +15,13 @@ const VALUE_BYTES = Int32Array.BYTES_PER_ELEMENT;
 interface StoredFrame extends Omit<LogEntry, 'bytes'> {
   readonly at: number;
   readonly end: number;
+}
+
+export interface BaseContent {
+  readonly vector: readonly (readonly [OriginKey, number])[];
+  readonly frames: readonly StoredFrame[];
+  /** The shared sum, and then the frames. */
+  readonly bytes: ReadableBytes;
 }
 
 export type Decode = (frame: Pick<LogEntry, 'origin' | 'bytes'>) => Delta;
@@ -29,16 +36,17 @@ export class SplitBase {
   readonly #frames: StoredFrame[] = [];
   /** The version vector of the copy. */
   readonly vector: VersionVector;
+  isRewound = false;
 
-  private constructor(accumulator: Accumulator, spool: Spool) {
+  private constructor(accumulator: Accumulator, spool: Spool, vector: BaseContent['vector']) {
     this.#accumulator = accumulator;
     this.#spool = spool;
-    this.vector = new VersionVector([...accumulator.sum.vector.entries()]);
+    this.vector = new VersionVector(vector);
   }
 
   /** Copies the shared sum, and those of the `logged` updates that are in it. Throws STATE_UNUSABLE. */
   static *copy(accumulator: Accumulator, spool: Spool, logged: readonly LogEntry[]): SlicedTask<SplitBase> {
-    const base = new SplitBase(accumulator, spool);
+    const base = new SplitBase(accumulator, spool, [...accumulator.sum.vector.entries()]);
     for (const { low, high } of chunksOf({ low: 0, high: accumulator.size }, PIECE_BYTES / VALUE_BYTES)) {
       spool.set(asBytes(accumulator.sum.values.subarray(low, high)), VALUE_BYTES * low);
       yield;
@@ -53,6 +61,26 @@ export class SplitBase {
     return base;
   }
 
+  /** Copies the content of a base that an earlier process has saved. Throws STATE_UNUSABLE. */
+  static *restore(
+    accumulator: Accumulator,
+    spool: Spool,
+    { vector, frames, bytes }: BaseContent,
+  ): SlicedTask<SplitBase> {
+    const base = new SplitBase(accumulator, spool, vector);
+    for (const frame of frames) base.#frames.push(frame);
+    for (const piece of piecesOf(bytes)) {
+      spool.set(piece, spool.length);
+      yield;
+    }
+    return base;
+  }
+
+  /** It is valid until `isRewound` is true. */
+  get content(): BaseContent {
+    return { vector: [...this.vector.entries()], frames: this.#frames, bytes: this.#spool };
+  }
+
   /** Returns the number of updates by which the rewound copy differs from what both sides have. */
   distance(ours: VersionVector, theirs: VersionVector): number {
     const rewound = new Map<OriginKey, number>(this.vector.entries());
@@ -65,6 +93,7 @@ export class SplitBase {
 
   /** Takes the updates that the other side lacks out of the copy. Call it only once. */
   *rewind(theirs: VersionVector, decode: Decode): SlicedTask {
+    this.isRewound = true;
     for (const { origin, at, end } of this.#lackedBy(theirs)) {
       const delta = negated(decode({ origin, bytes: this.#spool.subarray(at, end) }));
       if (delta.values.length === 0) continue;

@@ -5,6 +5,7 @@ import { KEEP_BASE_MS, SAME_SPLIT_MS, SplitBases } from '../../../peer/catch-up/
 import { stateError } from '../../../peer/checkpoint/checkpoint-store.ts';
 import type { Member } from '../../../peer/membership/member.ts';
 import type { Delta } from '../../../src/sum/delta.ts';
+import { Identity } from '../../../src/sum/identity.ts';
 import type { OriginKey } from '../../../src/sum/origin.ts';
 import { UpdateLog } from '../../../src/sum/update-log.ts';
 import { VersionVector } from '../../../src/sum/version-vector.ts';
@@ -16,7 +17,6 @@ import { VirtualClock } from '../../../src/system/virtual-clock.ts';
 const origin: OriginKey = 'own/0000000000000001';
 const accumulatorOf = (...start: number[]) => new Accumulator(Int32Array.from(start), { unit: 1, origin, hashSeed: 1 });
 const dense = (...values: number[]): Delta => ({ positions: null, offset: 0, values: Int32Array.from(values) });
-const lostPeer = () => ({ live: false, status: null }) as Member;
 
 test('a merge keeps what one side has changed, and the larger of two like changes', () => {
   const accumulator = accumulatorOf(10, 10, 10, 10, 10, 10, 2 ** 31 - 1);
@@ -48,11 +48,13 @@ function peerOf(createSpool = () => new MemorySpool()) {
   const bases = new SplitBases({
     clock,
     accumulator: { copyBase: async (logged) => runAtOnce(SplitBase.copy(accumulator, createSpool(), logged)) },
+    identity: new Identity('own', () => 1n),
+    members: { get: () => ({ live: false, status: {} }) as Member },
     log: new UpdateLog(0),
     arrived,
     reporter: { warnOfFailure: (error) => warnings.push(error) },
   });
-  const train = async (ms: number, ...unreachable: Member[]) => {
+  const train = async (ms: number, ...unreachable: string[]) => {
     for (let atMs = 0; atMs < ms; atMs += 1_000) {
       bases.check(unreachable);
       accumulator.publish(dense(1));
@@ -67,7 +69,7 @@ function peerOf(createSpool = () => new MemorySpool()) {
 
 test('a split has its own base even if another peer is lost for good, until some time after it has healed', () => {
   const { run, train, baseFor } = peerOf();
-  const [gone, first, second] = [lostPeer(), lostPeer(), lostPeer()];
+  const [gone, first, second] = ['gone', 'first', 'second'];
   return run(async () => {
     const began = await train(2 * KEEP_BASE_MS, gone);
     await train(SAME_SPLIT_MS / 2, gone, first);
@@ -84,7 +86,7 @@ test('a peer without room for a base warns once, and goes on', () => {
     throw stateError('/tmp', 'is full', 'make room');
   });
   return run(async () => {
-    await train(2 * SAME_SPLIT_MS, lostPeer());
+    await train(2 * SAME_SPLIT_MS, 'lost');
     expect([baseFor(0), warnings.length]).toEqual([null, 1]);
   });
 });
