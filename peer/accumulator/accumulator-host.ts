@@ -118,8 +118,6 @@ export class AccumulatorHost implements UpdateReader {
   detector: PoisoningDetector | null = null;
   /** The number of snapshots that have replaced the shared sum. */
   adoptions = 0;
-  /** Whether the residual holds a merge that has not been published yet. */
-  holdsMerge = false;
   /** How many times the received updates have covered the model, including the empty ones. */
   receivedPasses = 0;
   /** The number of operations over the whole model that hold the mutex or wait for it. */
@@ -174,7 +172,6 @@ export class AccumulatorHost implements UpdateReader {
     const info = await this.#components.client.start(checkpoint);
     if (checkpoint !== null) {
       await this.#run(this.#snapshots.restore(checkpoint));
-      this.holdsMerge = checkpoint.holdsMerge ?? false;
       this.detector?.rebase();
     }
     return { ...info, vector: [...this.accumulator.sum.vector.entries()] };
@@ -238,7 +235,7 @@ export class AccumulatorHost implements UpdateReader {
    * earlier process has published since. A peer that is alone cannot know how much that was, and gives the merge up.
    */
   resumeMerge(isAlone: boolean): void {
-    if (!this.holdsMerge) return;
+    if (!this.accumulator.holdsMerge) return;
     if (isAlone && this.adoptions === 0) this.accumulator.discardResidual();
     else this.#onMerged();
   }
@@ -305,7 +302,7 @@ export class AccumulatorHost implements UpdateReader {
   }
 
   #onMerged(): void {
-    this.holdsMerge = true;
+    this.accumulator.holdsMerge = true;
     for (const listener of this.#listeners) listener.onMerged?.();
   }
 
@@ -332,7 +329,7 @@ export class AccumulatorHost implements UpdateReader {
     this.#longOperations++;
     const release = await new Promise<() => void>((acquired) => this.mutex(() => new Promise<void>(acquired)));
     try {
-      for (const piece of this.#snapshots.checkpoint(head, { ...state, holdsMerge: this.holdsMerge })) {
+      for (const piece of this.#snapshots.checkpoint(head, state)) {
         yield piece;
         await this.#components.pause();
       }

@@ -76,7 +76,7 @@ export interface Checkpoint {
   /** See `AccumulatorState`. */
   readonly abandoned: readonly (readonly [OriginKey, number])[];
   readonly returned: readonly (readonly [OriginKey, number])[];
-  /** See `AccumulatorHost`. Omitted before version 6. */
+  /** See `Accumulator`. Omitted before version 6. */
   readonly holdsMerge?: boolean;
   /** Little-endian float32. The optimizer's buffers are concatenated. */
   readonly residual: ReadableBytes;

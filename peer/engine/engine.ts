@@ -29,8 +29,7 @@ export interface EngineComponents extends SwarmNodeComponents {
   readonly yieldThread: () => Promise<void>;
 }
 
-export interface EngineInit
-  extends Omit<SwarmNodeInit, 'sendsReceipts' | 'mergesSplits' | 'statePlace' | 'progress' | 'onArrival'> {
+export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress' | 'onArrival'> {
   readonly run: RunIdentity;
   readonly planning: Omit<RoundPlannerInit, 'parameters' | 'batchSize' | 'logBytes' | 'isGossip'>;
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
@@ -66,7 +65,6 @@ export class Engine {
     const node = new SwarmNode(components, {
       ...init,
       sendsReceipts: planning.pinned === undefined || planning.measuresLink === true,
-      mergesSplits: planning.pinned === undefined,
       statePlace: store?.place,
       onArrival: (origin, { to, publishedAtMs }, bytes) => {
         this.#forwarder.arrived(origin, to, bytes);

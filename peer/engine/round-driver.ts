@@ -70,6 +70,8 @@ export class RoundDriver {
   #endedPlan: PlannedRound;
   #beganMs = 0;
   #waitedMs = 0;
+  /** The rounds that have ended with a merge in the residual. */
+  #mergeRounds = 0;
   /** Slow peers that have already been reported. */
   readonly #late = new Set<PeerName>();
 
@@ -126,8 +128,9 @@ export class RoundDriver {
     planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);
     this.#waitedMs = 0;
     this.#endedPlan = this.#plan;
-    // A pinned plan publishes a merge like the rest of its residual.
-    if (planner.isPinned) this.#endMerge();
+    // A pinned plan publishes a merge in one pass.
+    this.#mergeRounds = this.#components.host.accumulator.holdsMerge ? this.#mergeRounds + 1 : 0;
+    if (planner.isPinned && this.#mergeRounds >= this.#plan.partitions) this.#endMerge();
   }
 
   /** Runs a task that publishes, while nothing else changes the shared sum. Its time counts as coding. */
@@ -227,8 +230,8 @@ export class RoundDriver {
 
   #endMerge(): void {
     const { host, checkpoints } = this.#components;
-    if (host.holdsMerge) checkpoints.saveSoon();
-    host.holdsMerge = false;
+    if (host.accumulator.holdsMerge) checkpoints.saveSoon();
+    host.accumulator.holdsMerge = false;
   }
 
   /** The most updates that a live subscriber may leave unacknowledged. */

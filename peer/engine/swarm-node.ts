@@ -46,10 +46,7 @@ export interface SwarmNodeComponents
 export type ClientStatus = Pick<Status, 'confirmedAtSamples' | 'compressionStart' | 'conflict' | 'replica' | 'loop'>;
 
 export interface SwarmNodeInit
-  extends Pick<
-    ExchangeInit,
-    'sendsReceipts' | 'mergesSplits' | 'createDelivery' | 'onArrival' | 'config' | 'logBytes'
-  > {
+  extends Pick<ExchangeInit, 'sendsReceipts' | 'createDelivery' | 'onArrival' | 'config' | 'logBytes'> {
   /** Replaces the default count of the swarm's samples. */
   readonly createSwarmClock?: ((members: Members, config: SwarmConfig) => SwarmClock) | undefined;
   readonly shard: OwnShard;

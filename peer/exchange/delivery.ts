@@ -18,6 +18,8 @@ export type CatchingUp = Pick<CatchUp, keyof CatchUp>;
 export interface Delivery {
   readonly feeds?: Feeds;
   readonly catchUp?: CatchingUp;
+  /** Whether to merge the sides of a network split that has outlasted the logs. Defaults to true without `catchUp`. */
+  readonly mergesSplits?: boolean;
   /** Called after each round, with the update that it published, if any. */
   roundEnded?(update: ArrivedFrame | null): void;
   /** Registers its protocol handlers, before the network starts. */

@@ -58,8 +58,6 @@ export interface ExchangeInit {
   readonly config: SwarmConfig;
   /** Whether to confirm the arrival of each update, from which its publisher measures the link. */
   readonly sendsReceipts: boolean;
-  /** Whether to merge the sides of a network split that has outlasted the logs. */
-  readonly mergesSplits: boolean;
   readonly createDelivery?: ((components: DeliveryComponents) => Delivery) | undefined;
   /** The memory limit of the update log. Defaults to `defaultLogBytes`. */
   readonly logBytes?: number | undefined;
@@ -172,7 +170,8 @@ export class Exchange {
     const feeds = this.#delivery.feeds ?? createFeeds();
     this.#releaseFeeds = feeds.hold();
     this.feeds = feeds;
-    this.bases = init.mergesSplits ? new SplitBases({ ...components, log, arrived: this.inbox.arrived }) : undefined;
+    const { mergesSplits = this.#delivery.catchUp === undefined } = this.#delivery;
+    this.bases = mergesSplits ? new SplitBases({ ...components, log, arrived: this.inbox.arrived }) : undefined;
     this.catchUp =
       this.#delivery.catchUp ??
       new CatchUp(

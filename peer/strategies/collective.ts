@@ -103,6 +103,11 @@ class Collective implements Coordinator {
     this.#channels.start();
   }
 
+  /** A merge is published from the residual, where an outer optimizer would take it for one round's update. */
+  get mergesSplits(): boolean {
+    return this.#outer === null;
+  }
+
   get isLockstep(): boolean {
     return this.#group !== null;
   }

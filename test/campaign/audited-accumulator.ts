@@ -108,6 +108,16 @@ export class AuditedAccumulator extends Accumulator {
     super.abandonOrigin(above, deltas, next);
     for (const delta of deltas) this.ledger.addDelta(delta, this.unit);
     this.#past.gaveUp(origin, above, deltas.length);
+    if (!this.holdsMerge || deltas.length > 0) return;
+    // A merge writes the residual in place.
+    this.ledger.clear();
+    this.ledger.add(this.residual, 1);
+    this.#past.merged(origin, above);
+  }
+
+  override abandonFormer(origin: OriginKey, above: number): void {
+    super.abandonFormer(origin, above);
+    this.#past.merged(origin, above);
   }
 
   #isReturnedUpdates(origin: OriginKey): boolean {

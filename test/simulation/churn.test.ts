@@ -204,8 +204,7 @@ describeBothExchanges(pinned, (manifest) => {
       const adopted = ofType(outcome.events, 'adopted');
       const giving = new Set(adopted.filter(({ putBack }) => putBack > 0).map(({ peer }) => peer));
       expect([...giving].sort()).toEqual(giving.has('peer-0') ? ['peer-0', 'peer-1'] : ['peer-2', 'peer-3']);
-      const isLossless = adopted.every(({ lost }) => lost === 0);
-      expect(isLossless).toBe(manifest !== pinned);
+      expect(adopted.filter(({ lost }) => lost > 0)).toEqual([]);
       // A peer that crashes now must not restart with those updates in its shared sum, because it will publish them
       // again.
       for (const { peer, atMs } of adopted.filter(({ putBack }) => putBack > 0)) {

@@ -27,7 +27,7 @@ import { type Decode, negated, type SplitBase } from './split-base.ts';
 /** The number of entries that are hashed in one slice. */
 const HASHED_AT_ONCE = 2 ** 20;
 
-export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress' | 'methods' | 'holdsMerge'>;
+export type ClientState = Pick<CheckpointContent, 'optimizer' | 'progress' | 'methods'>;
 
 /** The version vector and the fingerprint of the shared sum. */
 export interface SumCheck {
@@ -100,17 +100,19 @@ export class AccumulatorSnapshots {
   /** Encodes a checkpoint. It omits the lookahead, which remembers at most a few rounds. */
   checkpoint(head: CheckpointHead, client: ClientState): Iterable<Uint8Array> {
     const { residual, abandoned, returned } = this.#accumulator.state();
-    return encodeCheckpoint(head, { ...client, residual, abandoned, returned, snapshot: this.encode() });
+    const { holdsMerge } = this.#accumulator;
+    return encodeCheckpoint(head, { ...client, residual, holdsMerge, abandoned, returned, snapshot: this.encode() });
   }
 
   /** Throws MESSAGE_INVALID if the checkpoint is corrupt or belongs to a different model. */
-  *restore({ openSum, residual, abandoned, returned }: Checkpoint): SlicedTask {
+  *restore({ openSum, residual, abandoned, returned, holdsMerge = false }: Checkpoint): SlicedTask {
     const accumulator = this.#accumulator;
     const reader = openSum(this.#context);
     yield* this.#load(reader.blocks());
     yield* readFloats('residual', residual, [accumulator.residual]);
     const sum = { ...reader.origins, values: accumulator.sum.values };
     accumulator.restore({ sum, residual: accumulator.residual, abandoned, returned });
+    accumulator.holdsMerge = holdsMerge;
   }
 
   /** Computes the fingerprint of the shared sum, and checks it against the applied updates. */

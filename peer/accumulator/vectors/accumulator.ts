@@ -51,6 +51,8 @@ export class Accumulator {
   /** Only this folder may use it, or `sum.values`. */
   readonly residual: Float32Array;
   readonly unit: number;
+  /** Whether the residual holds the merge of a network split, which has not been published yet. */
+  holdsMerge = false;
   #origin: OriginKey;
   readonly #peer: PeerName;
   #history = new ReturnedUpdates(NO_HISTORY);
@@ -119,6 +121,7 @@ export class Accumulator {
   /** Discards everything that has not been published, including earlier updates that were put back in the residual. */
   discardResidual(): void {
     this.residual.fill(0);
+    this.holdsMerge = false;
     this.#history = new ReturnedUpdates(NO_HISTORY);
   }
 
