@@ -160,7 +160,7 @@ export class Engine {
       { ...this.#init, ...hooks, sumsSteps: !this.planner.isPinned, absorb: () => this.rounds.absorb(), signal },
     );
     this.coverage.begin(this.#init.config.peers);
-    this.#components.accumulator.resumeMerge(node.members.live().length === 0);
+    this.rounds.onJoined();
     if (node.members.contributing() < this.#init.config.peers)
       node.exchange.bases?.onStartedShort(Array.from(node.metrics.swarm.ofOthers(), ([name]) => name));
     // An untrusted forwarder could withhold updates, and in gossip every peer forwards already.

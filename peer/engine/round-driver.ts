@@ -72,6 +72,8 @@ export class RoundDriver {
   #waitedMs = 0;
   /** The rounds that have ended with a merge in the residual. */
   #mergeRounds = 0;
+  /** Until then, the background work knows nothing of a merge that came with the checkpoint. */
+  #hasJoined = false;
   /** Slow peers that have already been reported. */
   readonly #late = new Set<PeerName>();
 
@@ -101,6 +103,13 @@ export class RoundDriver {
   /** Whether the background exchange has something to publish. */
   get hasWork(): boolean {
     return !this.isStopped && this.#work?.isIdle === false;
+  }
+
+  /** Call once the peer has caught up with the swarm. */
+  onJoined(): void {
+    const { host, node } = this.#components;
+    host.resumeMerge(node.members.live().length === 0);
+    this.#hasJoined = true;
   }
 
   /** Plans the next round. */
@@ -190,7 +199,7 @@ export class RoundDriver {
     this.#work = work;
     const { signal } = this.#background;
     while (!signal.aborted) {
-      if (work.isIdle) this.#endMerge();
+      if (work.isIdle && this.#hasJoined) this.#endMerge();
       const publishing = work.publishNext();
       if (publishing !== null) {
         await publishing;

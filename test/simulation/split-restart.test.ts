@@ -48,7 +48,7 @@ class Swarm {
     this.laptop = await this.world.join('p0', { peers: 4, shard: 0, state: 'laptop', join });
   }
 
-  /** Returns the length of the laptop's row in the final model, relative to that of another row. */
+  /** Heals the split, ends the run, and returns the laptop's share of the final model. */
   async finish(): Promise<number> {
     this.world.hub.partition();
     await this.train(20, 0);
@@ -56,6 +56,11 @@ class Swarm {
     for (const { isComplete } of await Promise.all(loops.map((loop) => loop.finish()))) expect(isComplete).toBe(true);
     const { weights } = this.laptop;
     for (const loop of this.others) expect(loop.weights).toEqual(weights);
+    return this.shareIn(this.laptop);
+  }
+
+  /** Returns the length of the laptop's row in a loop's model, relative to that of another row. */
+  shareIn({ weights }: SimulatedLoop): number {
     return Math.hypot(...weights.subarray(0, ROW)) / Math.hypot(...weights.subarray(3 * ROW));
   }
 
@@ -124,15 +129,22 @@ test(
 );
 
 test.each([
-  ['before', true],
-  ['after', false],
-])('a peer that crashes just %s it publishes a merge publishes it once', (_, isCut) =>
+  ['before', 'online'],
+  ['after', 'online'],
+  ['after', 'offline'],
+] as const)('a peer that crashes just %s it publishes a merge, and restarts %s, publishes it once', (moment, network) =>
   inSwarm(async (swarm) => {
     await swarm.split();
-    const saved = await swarm.merge(() => isCut && swarm.world.hub.partition('p0'));
+    const saved = await swarm.merge(() => moment === 'before' && swarm.world.hub.partition('p0'));
     await swarm.train(4, 0, swarm.others);
     await swarm.crashWith(saved);
-    await swarm.restart('online');
+    await swarm.restart(network);
+    if (network === 'offline') await swarm.train(20, 0);
+    else {
+      // The merge does not wait for the laptop's rounds, in which it would decay.
+      await swarm.train(4, 0, swarm.others);
+      expect(swarm.shareIn(swarm.others[0]!)).toBeCloseTo(1, 1);
+    }
     expect(await swarm.finish()).toBeCloseTo(1, 1);
   })(),
 );
