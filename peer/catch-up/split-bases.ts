@@ -6,9 +6,9 @@ import { isFailure } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { SplitBase } from '../accumulator/vectors/split-base.ts';
-import type { KeptBase } from '../checkpoint/base-files.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { Members } from '../membership/members.ts';
+import type { KeptBase } from './base-files.ts';
 
 /** The peers of the other side are lost one by one. Those that follow a copy within this time need no new one. */
 export const SAME_SPLIT_MS = 10_000;

@@ -6,8 +6,8 @@ import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { AccumulatorHost, AccumulatorInfo } from '../accumulator/accumulator-host.ts';
+import { BaseFiles } from '../catch-up/base-files.ts';
 import type { SplitBases } from '../catch-up/split-bases.ts';
-import { BaseFiles } from '../checkpoint/base-files.ts';
 import { type CheckpointHead, invalidCheckpoint, maxCheckpointBytes, type SavedRun } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../checkpoint/checkpoint-format.ts';
 import {

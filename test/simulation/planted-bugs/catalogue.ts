@@ -130,7 +130,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'updates put back twice',
     foundBy: 'ledger',
-    firstSeed: 34,
+    firstSeed: 99,
     changes: [
       {
         path: 'peer/accumulator/vectors/accumulator.ts',

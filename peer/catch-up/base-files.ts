@@ -4,10 +4,10 @@ import { isFailure } from '../../src/support/errors.ts';
 import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { SplitBase } from '../accumulator/vectors/split-base.ts';
+import { invalidCheckpoint } from '../checkpoint/checkpoint.ts';
+import { type CheckpointStore, stateError } from '../checkpoint/checkpoint-store.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import { encodeBase, openBase } from './base-format.ts';
-import { invalidCheckpoint } from './checkpoint.ts';
-import { type CheckpointStore, stateError } from './checkpoint-store.ts';
 
 /** A peer keeps at most two bases. */
 const NAMES = ['split-base-0', 'split-base-1'];

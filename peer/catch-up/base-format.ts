@@ -5,8 +5,8 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import { piecesOf, type ReadableBytes } from '../../src/support/spool.ts';
 import type { BaseContent } from '../accumulator/vectors/split-base.ts';
-import { invalidCheckpoint, MAX_CHECKPOINT_HEAD_BYTES } from './checkpoint.ts';
-import { encodeHead, magicOf, splitHead, verifyHash, withHash } from './checkpoint-fields.ts';
+import { invalidCheckpoint, MAX_CHECKPOINT_HEAD_BYTES } from '../checkpoint/checkpoint.ts';
+import { encodeHead, magicOf, splitHead, verifyHash, withHash } from '../checkpoint/checkpoint-fields.ts';
 
 /** The first eight bytes of a base file, which identify the format and its version. */
 const MAGIC = 'MURMURB1';
