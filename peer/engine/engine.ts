@@ -29,8 +29,7 @@ export interface EngineComponents extends SwarmNodeComponents {
   readonly yieldThread: () => Promise<void>;
 }
 
-export interface EngineInit
-  extends Omit<SwarmNodeInit, 'sendsReceipts' | 'mergesSplits' | 'statePlace' | 'progress' | 'onArrival'> {
+export interface EngineInit extends Omit<SwarmNodeInit, 'sendsReceipts' | 'statePlace' | 'progress' | 'onArrival'> {
   readonly run: RunIdentity;
   readonly planning: Omit<RoundPlannerInit, 'parameters' | 'batchSize' | 'logBytes' | 'isGossip'>;
   /** The interval between checkpoints. Defaults to `DEFAULT_CHECKPOINT_SECONDS`. */
@@ -66,7 +65,6 @@ export class Engine {
     const node = new SwarmNode(components, {
       ...init,
       sendsReceipts: planning.pinned === undefined || planning.measuresLink === true,
-      mergesSplits: planning.pinned === undefined,
       statePlace: store?.place,
       onArrival: (origin, { to, publishedAtMs }, bytes) => {
         this.#forwarder.arrived(origin, to, bytes);
@@ -108,7 +106,7 @@ export class Engine {
       isTrusted: config.maxUpdateNorm === null,
     });
     const checkpoints = new Checkpointer(
-      { ...metrics, clock, accumulator, store, reporter, pause, absences, data },
+      { ...metrics, clock, accumulator, store, reporter, pause, absences, data, bases: exchange.bases },
       { run, peer: identity.peer, shard, parameters, everyMs: 1000 * checkpointSeconds },
     );
     const allowance = new SendAllowance(clock, { budget: planning.budget, logBytes });
@@ -162,6 +160,9 @@ export class Engine {
       { ...this.#init, ...hooks, sumsSteps: !this.planner.isPinned, absorb: () => this.rounds.absorb(), signal },
     );
     this.coverage.begin(this.#init.config.peers);
+    this.rounds.onJoined();
+    if (node.members.contributing() < this.#init.config.peers)
+      node.exchange.bases?.onStartedShort(Array.from(node.metrics.swarm.ofOthers(), ([name]) => name));
     // An untrusted forwarder could withhold updates, and in gossip every peer forwards already.
     const mayForward = this.#init.config.maxUpdateNorm === null && node.exchange.fingerTable === null;
     if (mayForward && !this.planner.isPinned) void this.#choice.run();
@@ -194,6 +195,7 @@ export class Engine {
     this.#isFinishing = true;
     const completeness = await this.#completion.finish(options);
     this.absences.markAbsent(this.#completion.abandoned);
+    if (completeness.complete) this.node.exchange.bases?.dropHealed();
     return completeness;
   }
 

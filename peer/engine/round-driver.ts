@@ -70,6 +70,10 @@ export class RoundDriver {
   #endedPlan: PlannedRound;
   #beganMs = 0;
   #waitedMs = 0;
+  /** The rounds that have ended with a merge in the residual. */
+  #mergeRounds = 0;
+  /** Until then, the background work knows nothing of a merge that came with the checkpoint. */
+  #hasJoined = false;
   /** Slow peers that have already been reported. */
   readonly #late = new Set<PeerName>();
 
@@ -101,6 +105,13 @@ export class RoundDriver {
     return !this.isStopped && this.#work?.isIdle === false;
   }
 
+  /** Call once the peer has caught up with the swarm. */
+  onJoined(): void {
+    const { host, node } = this.#components;
+    host.resumeMerge(node.members.live().length === 0);
+    this.#hasJoined = true;
+  }
+
   /** Plans the next round. */
   begin(): RoundConditions {
     const { node, clock, planner } = this.#components;
@@ -126,6 +137,9 @@ export class RoundDriver {
     planner.recordWait(this.#plan.waits ? this.#waitedMs / Math.max(1, computeMs) : null);
     this.#waitedMs = 0;
     this.#endedPlan = this.#plan;
+    // A pinned plan publishes a merge in one pass.
+    this.#mergeRounds = this.#components.host.accumulator.holdsMerge ? this.#mergeRounds + 1 : 0;
+    if (planner.isPinned && this.#mergeRounds >= this.#plan.partitions) this.#endMerge();
   }
 
   /** Runs a task that publishes, while nothing else changes the shared sum. Its time counts as coding. */
@@ -185,6 +199,7 @@ export class RoundDriver {
     this.#work = work;
     const { signal } = this.#background;
     while (!signal.aborted) {
+      if (work.isIdle && this.#hasJoined) this.#endMerge();
       const publishing = work.publishNext();
       if (publishing !== null) {
         await publishing;
@@ -220,6 +235,12 @@ export class RoundDriver {
       reporter.drifted(await host.absorb(arrived));
     });
     this.changes.notify();
+  }
+
+  #endMerge(): void {
+    const { host, checkpoints } = this.#components;
+    if (host.accumulator.holdsMerge) checkpoints.saveSoon();
+    host.accumulator.holdsMerge = false;
   }
 
   /** The most updates that a live subscriber may leave unacknowledged. */

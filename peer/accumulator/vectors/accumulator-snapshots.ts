@@ -44,6 +44,8 @@ export interface Merge {
   readonly share: number;
   /** The updates that are applied again on top of the snapshot, and so must not be merged. */
   readonly replayed: readonly LogEntry[];
+  /** This peer's former origins, whose updates after these sequence numbers are in the merge too. */
+  readonly formerKept: SumCheck['vector'];
 }
 
 export const hashJob: Job<{ values: Int32Array; offset: number; hashSeed: number }, Fingerprint> = {
@@ -91,23 +93,26 @@ export class AccumulatorSnapshots {
     // This comes first, because it may discard the residual.
     const isDiscarded = this.#accumulator.adopt({ ...reader.origins, values: sum.values });
     yield* this.#load(reader.blocks(), merge);
+    for (const kept of merge?.formerKept ?? []) this.#accumulator.abandonFormer(...kept);
     return isDiscarded;
   }
 
   /** Encodes a checkpoint. It omits the lookahead, which remembers at most a few rounds. */
   checkpoint(head: CheckpointHead, client: ClientState): Iterable<Uint8Array> {
     const { residual, abandoned, returned } = this.#accumulator.state();
-    return encodeCheckpoint(head, { ...client, residual, abandoned, returned, snapshot: this.encode() });
+    const { holdsMerge } = this.#accumulator;
+    return encodeCheckpoint(head, { ...client, residual, holdsMerge, abandoned, returned, snapshot: this.encode() });
   }
 
   /** Throws MESSAGE_INVALID if the checkpoint is corrupt or belongs to a different model. */
-  *restore({ openSum, residual, abandoned, returned }: Checkpoint): SlicedTask {
+  *restore({ openSum, residual, abandoned, returned, holdsMerge = false }: Checkpoint): SlicedTask {
     const accumulator = this.#accumulator;
     const reader = openSum(this.#context);
     yield* this.#load(reader.blocks());
     yield* readFloats('residual', residual, [accumulator.residual]);
     const sum = { ...reader.origins, values: accumulator.sum.values };
     accumulator.restore({ sum, residual: accumulator.residual, abandoned, returned });
+    accumulator.holdsMerge = holdsMerge;
   }
 
   /** Computes the fingerprint of the shared sum, and checks it against the applied updates. */
