@@ -3,7 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
-import { freePort } from './severable-wire.ts';
+import { freePort } from '../../runner/local/free-port.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();

@@ -12,8 +12,8 @@ import { createTensorState, rowRecord, type TensorState } from './tensor-state.t
 
 /** With non-IID shards, a replica starts each pass at `shared weights - CENTERING * its last change`. */
 const CENTERING = 0.5;
-/** Steps count as independent if the rule lets the residual's mean row decay to less than this. The limit is 0.95. */
-const INDEPENDENT_DECAY = 0.96;
+/** Steps count as independent if the mean commonness of their rows, times one minus their correlation, exceeds this. */
+const INDEPENDENCE = 0.8;
 
 export interface SyncConditions extends SwarmCounts {
   /** See `fairWeight`. */
@@ -142,8 +142,10 @@ export class DampedSum {
     const added = sumOf(block.energies) / lerp(1, members, correlation) ** 2;
     const freshness = added / (added + left) || 0;
     const lookaheads = this.lookahead.subarray(block.firstRow);
-    let decays = 0;
-    const coefficients = coefficientsOf(block, (row) => {
+    const mayDecay = factors.decay < 1 && !block.isEdit && !this.view.isVector;
+    const independence = commonnessOf(sumOf(shares) / shares.length, members) * (1 - measures.correlation);
+    measures.isIndependent = mayDecay && conditions.conflict === 0 && independence > INDEPENDENCE;
+    return coefficientsOf(block, (row) => {
       const rowFactors = rowFactorsOf(factors, {
         peers: peers[row]!,
         share: shares[row]!,
@@ -152,11 +154,8 @@ export class DampedSum {
         isWeightDecay: this.sharing.hasDecayed(block, row),
       });
       lookaheads[row] = lerp(lookaheads[row]!, rowFactors.lookahead, freshness);
-      decays += rowFactors.decay;
       return rowFactors;
     });
-    measures.isIndependent = conditions.conflict === 0 && decays < INDEPENDENT_DECAY * block.energies.length;
-    return coefficients;
   }
 
   /** Records the energy in each row of a block's new residual. */
