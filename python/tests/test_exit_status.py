@@ -1,5 +1,6 @@
 """A script that never calls `leave` fails without its last checkpoint, or without the shared model."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -7,7 +8,8 @@ import sys
 
 import pytest
 
-from support import ROOT, places
+import murmuration
+from support import FORK, ROOT, in_process, mlp, places, processes
 
 
 def environment():
@@ -97,6 +99,27 @@ def test_a_script_that_neither_finishes_nor_leaves_fails_and_keeps_a_nonzero_sta
     for (stdout, stderr), status, log in zip(outputs, ENDINGS.values(), logs):
         assert ("ended without swarm.finish()" in stderr, "Traceback" in stderr) == (status != 0, False), stderr
         assert (stdout, log.read_text()) == ("an earlier exit handler\n", "never flushed")
+
+
+def end_unfinished(send, place, status, barrier):
+    swarm = murmuration.join(mlp(), **place)
+    swarm.step()
+    barrier.wait()
+    if status is not None:
+        sys.exit(status)
+
+
+@pytest.mark.parametrize("context", [FORK, processes], ids=["fork", "forkserver"])
+def test_so_does_a_process_that_multiprocessing_has_forked(context):
+    statuses, barrier = (None, 0, 3), context.Barrier(3)
+    with contextlib.ExitStack() as stack:
+        peers = [
+            stack.enter_context(in_process(end_unfinished, *each, barrier, context=context))[0]
+            for each in zip(places(3), statuses)
+        ]
+        for each in peers:
+            each.join()
+    assert [each.exitcode for each in peers] == [1, 1, 3]
 
 
 UNSAVED = """

@@ -1,6 +1,7 @@
 """Fails the process if its work has not been saved, and there was no call that could raise the error."""
 
 import functools
+import multiprocessing
 import os
 import sys
 import threading
@@ -16,6 +17,7 @@ STATUSES = 256
 SPARE_TOOLS = (4, 3)
 
 _unsaved: dict[str, MurmurationError] = {}
+_script: CodeType | None = None
 _has_chosen_failure = False
 
 
@@ -29,27 +31,37 @@ def forget(folder: str) -> None:
     _unsaved.pop(folder, None)
 
 
-@functools.cache
+def is_forked_process() -> bool:
+    """Whether `multiprocessing` has forked this process, and so will end it with `os._exit`."""
+    return multiprocessing.parent_process() is not None and multiprocessing.get_start_method() != "spawn"
+
+
 def watch_script() -> None:
     """Notes whether the script exits with a nonzero status of its own, on which a preempted job may depend.
 
-    An exit handler cannot see that status. It is in the `SystemExit` that leaves the main thread's outermost frame.
-    If other tools have taken the spare IDs, it stays unknown, and unsaved work replaces it with `FAILURE`.
+    An exit handler cannot see that status. It is in the `SystemExit` that leaves the main thread's outermost frame, or
+    the `run` of a forked process. If other tools have taken the spare IDs, it stays unknown, and unsaved work replaces
+    it with `FAILURE`.
     """
-    tool = next((each for each in SPARE_TOOLS if sys.monitoring.get_tool(each) is None), None)
-    top = sys._current_frames().get(threading.main_thread().ident or 0)
-    if tool is None or top is None:
-        return
-    script = [frame for frame, _ in traceback.walk_stack(top)][-1].f_code
+    global _script
+    if is_forked_process():
+        _script = type(multiprocessing.current_process()).run.__code__
+    elif (top := sys._current_frames().get(threading.main_thread().ident or 0)) is not None:
+        _script = [frame for frame, _ in traceback.walk_stack(top)][-1].f_code
+    _watch_exits()
 
+
+@functools.cache
+def _watch_exits() -> None:
     def on_unwind(code: CodeType, _offset: int, error: BaseException) -> None:
         global _has_chosen_failure
-        if code is script and isinstance(error, SystemExit):
+        if code is _script and isinstance(error, SystemExit):
             _has_chosen_failure = isinstance(error.code, int) and error.code % STATUSES != 0
 
-    sys.monitoring.use_tool_id(tool, "murmuration")
-    sys.monitoring.register_callback(tool, sys.monitoring.events.PY_UNWIND, on_unwind)
-    sys.monitoring.set_events(tool, sys.monitoring.events.PY_UNWIND)
+    if (tool := next((each for each in SPARE_TOOLS if sys.monitoring.get_tool(each) is None), None)) is not None:
+        sys.monitoring.use_tool_id(tool, "murmuration")
+        sys.monitoring.register_callback(tool, sys.monitoring.events.PY_UNWIND, on_unwind)
+        sys.monitoring.set_events(tool, sys.monitoring.events.PY_UNWIND)
 
 
 def fail_if_unsaved() -> None:
@@ -57,7 +69,13 @@ def fail_if_unsaved() -> None:
     for failure in _unsaved.values():
         print(f"murmuration: {failure.code}: {failure}", file=sys.stderr)
     # After an exception, the process fails anyway.
-    if _unsaved and not _has_chosen_failure and not hasattr(sys, "last_value"):
+    fails = bool(_unsaved) and not _has_chosen_failure and not hasattr(sys, "last_value")
+    _unsaved.clear()
+    if fails and is_forked_process():
+        for stream in sys.stdout, sys.stderr:
+            stream.flush()
+        os._exit(FAILURE)
+    elif fails:
         vars(sys)["_murmuration_exit"] = _FailingExit()
 
 

@@ -1,6 +1,7 @@
 """The peers of this process that have not left, so that a notebook cell that is run again can replace its peer."""
 
 import atexit
+import multiprocessing.util
 import os
 import re
 import sys
@@ -28,6 +29,9 @@ _live: dict[_Member, frozenset[Hashable]] = {}
 def replace(swarm: _Member, parameters: Iterable[object], options: Mapping[str, Any]) -> None:
     """Registers a new peer, and makes earlier ones leave that have its parameters, port, state folder or place."""
     exit_status.watch_script()
+    if exit_status.is_forked_process():
+        # Such a process drops the exit handlers of its parent. The lowest priority runs after its queues are flushed.
+        multiprocessing.util.Finalize(None, _leave_all, exitpriority=-sys.maxsize)
     resources = _resources_of(parameters, options)
     for earlier, held in list(_live.items()):
         if not held.isdisjoint(resources):
@@ -53,6 +57,11 @@ def _resources_of(parameters: Iterable[object], options: Mapping[str, Any]) -> f
 
 
 @atexit.register
+def _on_exit() -> None:
+    if not exit_status.is_forked_process():
+        _leave_all()
+
+
 def _leave_all() -> None:
     for swarm in list(_live):
         # After an exception, its traceback is the better explanation.
