@@ -3,8 +3,8 @@
 import contextlib
 import io
 import os
-import sys
 import time
+from unittest import mock
 
 import pytest
 import torch
@@ -121,9 +121,9 @@ def end_without_finish(rank, ending):
     elif ending == "load":
         model.load_state_dict(start)
     dist.destroy_process_group()
-    with contextlib.redirect_stderr(io.StringIO()) as errors:
+    with contextlib.redirect_stderr(io.StringIO()) as errors, mock.patch("os._exit") as exits:
         live_swarms._leave_all()
-    return hasattr(sys, "_murmuration_exit") and "call swarm.finish() on all ranks" in errors.getvalue()
+    return exits.call_args == mock.call(1) and "call swarm.finish() on all ranks" in errors.getvalue()
 
 
 @pytest.mark.parametrize("ending", ["exit", "leave", "load"])
