@@ -23,6 +23,7 @@ const COMPRESSED = 2;
 const LOADED_MODEL = 4;
 const LOAD_PHASES = { loaded: 8, ready: 16 };
 const LOCAL_BUFFERS = 32;
+const LATE = 64;
 
 /** Digests of the parts of a model that are not in the shared sum. See `SharedTensors.finalDigests`. */
 export interface FinalDigests {
@@ -41,6 +42,8 @@ export interface FinalStatus extends FinalDigests {
   /** See `FinalAverage`. */
   readonly averages: boolean;
   readonly hasLoadedModel?: boolean;
+  /** See `LateUpdates`. */
+  readonly isLate?: boolean;
   /** The buffers of a compressed replica fit only its own weights, so it neither copies nor offers any. */
   readonly isCompressed: boolean;
   /** Set if the peer's loop wants to end with the best model of all peers. */
@@ -181,7 +184,7 @@ const loopField = z
     z
       .int()
       .min(0)
-      .max(AVERAGES | COMPRESSED | LOADED_MODEL | LOAD_PHASES.ready | LOCAL_BUFFERS),
+      .max(AVERAGES | COMPRESSED | LOADED_MODEL | LOAD_PHASES.ready | LOCAL_BUFFERS | LATE),
     z.number().positive().nullable(),
     batchSizeField,
     scheduleField.nullable(),
@@ -204,6 +207,7 @@ const loopField = z
               buffers: digests[2],
               averages: (flags & AVERAGES) > 0,
               ...((flags & LOADED_MODEL) > 0 && { hasLoadedModel: true }),
+              ...((flags & LATE) > 0 && { isLate: true }),
               isCompressed: (flags & COMPRESSED) > 0,
               ...(best !== null && { best: { loss: best[0], sites: best[1] } }),
             },
@@ -299,6 +303,7 @@ function encodeLoop(loop: LoopStatus): unknown[] {
     (averages ? AVERAGES : 0) |
     (isCompressed ? COMPRESSED : 0) |
     (final?.hasLoadedModel ? LOADED_MODEL : 0) |
+    (final?.isLate ? LATE : 0) |
     (loop.hasLocalBuffers ? LOCAL_BUFFERS : 0) |
     (loadPhase ? LOAD_PHASES[loadPhase] : 0);
   const terms = schedule && [schedule.maxSteps, schedule.peers, schedule.firstStep, schedule.batchSize];

@@ -1,8 +1,8 @@
 import type { ReplicaWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
-import type { Member } from '../../../peer/membership/member.ts';
-import { type ArrivalComponents, awaitUpdates } from '../../../peer/sync/closing/arrivals.ts';
+import type { ArrivalComponents } from '../../../peer/sync/closing/arrivals.ts';
 import type { Flusher } from '../../../peer/sync/flusher.ts';
 import type { Range } from '../../../src/sum/delta.ts';
+import { awaitTurn } from './turns.ts';
 
 /** If this fraction of the entries has jumped, the rest was probably loaded too, and only changed less. */
 const WHOLE_MODEL_SHARE = 0.25;
@@ -50,15 +50,8 @@ export class FinalAverage {
   async takeTurn(planned: number, signal: AbortSignal): Promise<void> {
     const { node, weights, flusher } = this.#components;
     const { members } = node;
-    const precedes = ({ name, status }: Member) => {
-      const order = (status?.shard ?? 0) - node.shard.number;
-      return !status?.loop?.final?.averages || order < 0 || (order === 0 && name < node.metrics.network.self);
-    };
-    const hasPublished = (member: Member) => !precedes(member) || Boolean(member.status?.applied);
-    while (!signal.aborted && !members.everyLive(hasPublished)) await members.changes.wait(signal);
-    await awaitUpdates(this.#components, planned, signal);
     // Peers that have left since this one finished are not counted, but their training is in the shared weights.
-    const fraction = 1 / (1 + members.live().filter(precedes).length);
+    const fraction = 1 / (1 + (await awaitTurn(this.#components, 'averages', planned, signal)));
     const { hasLoadedModel } = this;
     const haveOthersLoaded = members.everyLive(({ status }) => Boolean(status?.loop?.final?.hasLoadedModel));
     for (const range of hasLoadedModel ? [{ low: 0, high: this.#parameters }] : this.#ranges) {

@@ -20,8 +20,10 @@ import type { LoopState } from '../storage/loop-state.ts';
 import type { CompressedReplica, LoopCompression } from '../syncing/loop-compression.ts';
 import type { FinalAverage } from './final-average.ts';
 import { FinalModel, type Outcome } from './final-model.ts';
+import { LateUpdates } from './late-updates.ts';
 import { partialResult } from './partial-result.ts';
 import type { TailAverage } from './tail-average.ts';
+import { awaitTurn } from './turns.ts';
 
 /** The closing passes may take this fraction of a timeout. The rest is left for the drain and the buffers. */
 const CLOSING_SHARE = 0.5;
@@ -82,10 +84,14 @@ export class LoopEnding {
     const { network, engine, tensors, weights, status, average, tail, closing, compression } = this.#components;
     const { node } = engine;
     const digests = tensors.finalDigests(network.self, broadcastsBuffers);
+    const { isPrivate } = weights.phase;
+    const late = new LateUpdates({ ...this.#components, node }, config);
+    const isLate = late.isLate && !average.isPending && !isPrivate;
     const own = {
       ...digests,
       averages: average.isPending,
       hasLoadedModel: average.hasLoadedModel,
+      isLate,
       isCompressed: compression !== null && !compression.isUntried,
       best: tensors.best ?? undefined,
     };
@@ -93,7 +99,7 @@ export class LoopEnding {
     node.announce();
     const hardMs = CLOSING_SHARE * (timeoutMs ?? Number.POSITIVE_INFINITY);
     const deliver = () => closing.run({ hardMs, hint: 'give finish a longer timeout' }, signal);
-    const { isPrivate } = weights.phase;
+    if (isLate) void late.watch(signal);
     const close = async () => {
       await this.#components.flusher.close(signal);
       if (average.isPending || isPrivate) return;
@@ -101,6 +107,7 @@ export class LoopEnding {
       await deliver();
     };
     const afterTraining = async () => {
+      if (late.isPending) await this.#takeBack(late, signal).then(deliver);
       if (average.isPending) await average.takeTurn(config.peers, signal).then(deliver);
       else if (tail.isPending && !isPrivate) await this.#averageTail(signal).then(deliver);
     };
@@ -128,6 +135,13 @@ export class LoopEnding {
       const range = partitionRange(index, exchange.partitions, layout.size);
       if (!flusher.hasJump(range)) await accumulator.mutex(async () => weights.limitByLast(range));
     }
+  }
+
+  async #takeBack(late: LateUpdates, signal: AbortSignal): Promise<void> {
+    const { engine, clock, accumulator, pause } = this.#components;
+    const { node, rounds } = engine;
+    await awaitTurn({ node, clock, rounds }, 'isLate', this.#init.config.peers, signal);
+    await accumulator.mutex(() => runInSlices(late.takeBack(), pause));
   }
 
   async #averageTail(signal: AbortSignal): Promise<void> {

@@ -1,3 +1,4 @@
+import { entriesBefore, extentOf } from '../../../src/codecs/gaps.ts';
 import type { CompressionPlan } from '../../../src/compression/named/plan.ts';
 import type { WeightTerms } from '../../../src/compression/named/refresh-jobs.ts';
 import { ReplicaCompressor } from '../../../src/compression/named/replica-compressor.ts';
@@ -6,7 +7,7 @@ import { addScaled, sharedWeights } from '../../../src/kernels/elementwise.ts';
 import { allocateFloats, type JobPool } from '../../../src/kernels/job-pool.ts';
 import type { RowScaling } from '../../../src/kernels/vectors.ts';
 import { adviseHugePages, sliceOf } from '../../../src/kernels/workspace.ts';
-import { chunksOf, type Range } from '../../../src/sum/delta.ts';
+import { chunksOf, type Delta, type Range } from '../../../src/sum/delta.ts';
 import {
   type Placed,
   SLICE_SIZE,
@@ -169,6 +170,22 @@ export class ReplicaWeights {
         residual[at] = sign * Math.max(0, Math.min(sign * residual[at]!, sign * (this.#handedOut[at]! - shared[k]!)));
       }
     }
+  }
+
+  /** Returns by what multiple of an update the shared weights plus the residual lie beyond the loop's final weights. */
+  overshootAlong(delta: Delta): number {
+    const { positions, offset, values } = delta;
+    const { residual, unit } = this.accumulator;
+    let [along, energy] = [0, 0];
+    for (const { low, high } of chunksOf(extentOf(delta), CHUNK_VALUES)) {
+      const shared = this.shared(low, high - low);
+      for (let k = entriesBefore(delta, low), end = entriesBefore(delta, high); k < end; k++) {
+        const at = offset + (positions?.[k] ?? k);
+        along += values[k]! * (shared[at - low]! + residual[at]! - this.#handedOut[at]!);
+        energy += values[k]! ** 2;
+      }
+    }
+    return energy === 0 ? 0 : along / (unit * energy);
   }
 
   /** Moves queued updates in `ranges` to `into`, as many as fit, for the loop to add to its weights. */

@@ -242,6 +242,20 @@ scenario(
   },
 );
 
+for (const [peers, bytesPerSecond] of [
+  [2, 150],
+  [4, 600],
+] as const) {
+  test(`what ${peers} peers have all published counts once, even if it arrives after their last step`, () => {
+    const world = new LoopWorld({ latencyMs: 10, bytesPerSecond });
+    return world.run(async () => {
+      const [loops, all] = [await world.joinAll(peers, () => ({ ...STREAMED, ...MATRIX })), range(0, MATRIX.size)];
+      await trainAll(loops, 90, all, 0.1);
+      await expectKept(loops, all);
+    });
+  });
+}
+
 // After one step, the whole change is published like an edit.
 for (const steps of [1, 20]) {
   scenario(
