@@ -12,6 +12,7 @@ import { type Checked, check } from '../src/config/check.ts';
 import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from '../src/config/swarm-config.ts';
 import type { MethodCode } from '../src/methods/method-code.ts';
 import { configError } from '../src/support/errors.ts';
+import { validationSourceOf } from './data/sampling/validation.ts';
 
 /** Distillation runs without interruption while the other peers wait for the result, so its length is limited. */
 export const MAX_DISTILLATION_STEPS = 100_000;
@@ -112,8 +113,8 @@ export const manifestSchema = z.strictObject({
     sizes: z.array(z.number().min(1e-6).max(1e12)).min(1).max(MAX_PEERS).optional(),
     /** Whether private, Dirichlet and unequal shards count by their `samples`, which is the default, or all are `equal`. */
     weighting: z.enum(['samples', 'equal']).optional(),
-    /** Whether a part of the training samples is held out, on which an allowed loss is measured. See `withValidation`. */
-    validation: z.literal(true).optional(),
+    /** The split that gives the samples on which an allowed loss is measured. See `withValidation`. */
+    validation: z.enum(['train', 'test']).optional(),
     ...dataOptions,
   }),
   training: z.strictObject({
@@ -199,7 +200,7 @@ export function checkManifest(json: unknown, checked: Checked): Manifest {
 /** Returns the manifest with or without a validation split. */
 export function withValidationSplit(manifest: Manifest, hasSplit: boolean): Manifest {
   const { validation: _, ...data } = manifest.data;
-  return { ...manifest, data: hasSplit ? { ...data, validation: true } : data };
+  return { ...manifest, data: hasSplit ? { ...data, validation: validationSourceOf(manifest) } : data };
 }
 
 /** Returns the manifest with `start.path` resolved against `folder`, the directory of the manifest file. */

@@ -67,7 +67,7 @@ test.each<[string, Partial<ScenarioDefinition>, (trainer: SteppedTrainer) => Pro
   });
   const files: Uint8Array[] = [];
   for (const all of [digits, otherTest]) {
-    const dataset = manifest.data.validation ? withValidation(all, manifest.seed) : all;
+    const dataset = manifest.data.validation ? withValidation(all, manifest.seed, manifest.data.validation) : all;
     const samples = evaluationSamples(dataset, 16, seededRandom(1));
     const trainer = await SteppedTrainer.start(trainerSetupOf({ compute, dataset, samples }, manifest));
     for (let evaluation = 0; evaluation < 4; evaluation++) {

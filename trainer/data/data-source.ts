@@ -69,8 +69,8 @@ export interface DataFields extends SampleCounts, DataOptions {
   readonly task?: string | undefined;
   /** The model of a manifest that an earlier release may have planned, and the digest in the run's checkpoint. */
   readonly planned?: { readonly topology: unknown; readonly dataDigest?: string | undefined } | undefined;
-  /** Whether to hold out a validation split. */
-  readonly validation?: true | undefined;
+  /** The split that gives a part to validation, if any. */
+  readonly validation?: 'train' | 'test' | undefined;
   /** See `readAsStored`. */
   readonly isLegacy?: boolean;
 }

@@ -43,17 +43,18 @@ async function readDataset(data: DataSpec, runSeed: number, { disk, cacheFolder 
     const search = { sources: [source].filter(hasFiles), others: fileSources(), field };
     const context = { seed, disk, place, findFiles: () => findFiles(disk, place, search), ...others };
     const dataset = await source.open(fields, context);
-    return fields.validation ? withValidation(dataset, seed) : dataset;
+    return fields.validation === 'train' ? withValidation(dataset, seed, 'train') : dataset;
   };
   const reference = saved === undefined || saved.isAssumed ? null : saved;
   if (reference !== null) requireSameInput(source, reference);
   const all = { path: data.path, field: 'data.path', holdsOut: data.holdsOut ?? true, reference };
   const opened = data.shards === 'own' ? await openPrivateData(data, source, open, reference) : await open(data, all);
-  const dataset = withHoldoutRecord(
+  const whole = withHoldoutRecord(
     saved === undefined ? withMistypedLabels(opened) : withSavedClasses(opened, saved),
     seed,
     saved,
   );
+  const dataset = data.validation === 'test' ? withValidation(whole, seed, 'test') : whole;
   return data.augment ? augmented(dataset) : dataset;
 }
 

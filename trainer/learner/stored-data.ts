@@ -20,7 +20,7 @@ export function storedDataDigest(stateFolder: string): Promise<string | undefine
  */
 export async function withStoredValidation(manifest: Manifest, stateFolders: readonly string[]): Promise<Manifest> {
   const hasSplit = ({ run }: CheckpointHead) =>
-    run.kind === 'manifest' && run.json !== null && savedManifestOf(run.json).data.validation === true;
+    run.kind === 'manifest' && run.json !== null && savedManifestOf(run.json).data.validation !== undefined;
   for (const folder of stateFolders) {
     const stored = await fromHead(folder, hasSplit);
     if (stored !== undefined) return withValidationSplit(manifest, stored);

@@ -30,10 +30,6 @@ export const START_FILE = 'start.mur';
 /** The default number of evaluations in a run without a target: enough for a curve, and cheap compared with training. */
 const EVALUATIONS_PER_RUN = 25;
 
-const SEEN_BY_START =
-  'if start was trained on this data, it may know the validation samples, so the model can lose more than ' +
-  'compression.goal allows; in that case, use murmur shrink instead';
-
 /**
  * Builds the manifest that all peers of a run share. Relative paths are resolved against `workingFolder`. Throws
  * CONFIG_INVALID, DATA_MISSING.
@@ -138,7 +134,6 @@ export async function requireData(manifest: Manifest, startFile: Uint8Array | nu
     // A shared test set comes last, and it alone decides when the target is reached.
     targetWarning = easyTargetWarning(target, trainedTask, dataset);
   }
-  if (data.validation && startFile !== null) notes.add(`warning: ${SEEN_BY_START}`);
   requireEvenBatchStatistics(
     manifest,
     shards === 'own' && data.testPath !== undefined ? sources.slice(0, -1) : sources,

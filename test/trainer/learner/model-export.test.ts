@@ -58,7 +58,11 @@ async function shippedWith(
 }
 
 /** The validation split of this is enough to show that a model is within a few points. */
-const ample = withValidation({ ...dataset, train: digitsDataset({ seed: 5, train: 10_000, test: 1 }).train }, 5);
+const ample = withValidation(
+  { ...dataset, train: digitsDataset({ seed: 5, train: 10_000, test: 1 }).train },
+  5,
+  'train',
+);
 
 test('with an allowed loss, the file shrinks within that loss and the last score describes the file', async () => {
   const whole = await shippedWith({}, {}, ample);

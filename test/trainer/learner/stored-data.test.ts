@@ -15,7 +15,7 @@ test('a released run resumes under a new plan with an allowed loss, and holds ou
   await cp(released('checkpoint'), workplace.path('released/checkpoint'));
   const stored = JSON.parse(await readFile(released('manifest.json'), 'utf8'));
   const compression = { ...stored.compression, enabled: true, goal: '40 points', distillation: 0 };
-  const planned = { ...stored, compression, data: { ...stored.data, validation: true } };
+  const planned = { ...stored, compression, data: { ...stored.data, validation: 'train' } };
   await workplace.write('planned.json', JSON.stringify(planned));
   // The second time, the checkpoint is one of this release.
   for (let time = 0; time < 2; time++) {
@@ -44,4 +44,14 @@ test('a run keeps its validation split if it is resumed without the goal', async
   );
   expect(stdout).toContain('"type":"restored"');
   expect(stdout).toContain('"shardSamples":1350');
+});
+
+test('a run that starts from a model measures its allowed loss on half of the test set', async () => {
+  const run = ['plan', 'small.mjs', '--peers', '1', '--set', 'limits.samples=64'];
+  await workplace.run(...run, '--out', 'first/manifest.json');
+  await peer('first/manifest.json', 'first/state');
+  const goal = ['--set', 'compression.goal=20 points', '--set', 'start=first/state'];
+  await workplace.run(...run, ...goal, '--out', 'second/manifest.json');
+  const { data } = JSON.parse(await readFile(workplace.path('second/manifest.json'), 'utf8'));
+  expect(data.validation).toBe('test');
 });

@@ -3,48 +3,55 @@ import type { Dataset, Split } from '../dataset.ts';
 import { firstRows, integersOf, rowsWhere } from './row-numbers.ts';
 import { countsOf } from './split-shards.ts';
 
-/** One in this many training samples is held out for validation. */
-export const SAMPLES_PER_VALIDATION = 10;
-/** Fewer samples measure nothing, so they stay in training. */
+/** One in this many samples of a split is held out for validation. */
+export const SAMPLES_PER_VALIDATION = { train: 10, test: 2 };
+/** Fewer samples measure nothing, so they stay where they are. */
 const MIN_VALIDATION_SAMPLES = 16;
 /** More samples would cost more training data and time than their precision is worth. */
 export const MAX_VALIDATION_SAMPLES = 10_000;
 /** A training window of a text is moved by up to its length, and tokens differ in length, so this many stay unused. */
 const GAP_WINDOWS = 2;
 
-/** Returns how many of so many training samples are held out for validation. */
-export function validationCount(samples: number): number {
-  return Math.min(MAX_VALIDATION_SAMPLES, Math.floor(samples / SAMPLES_PER_VALIDATION));
+export type ValidationSource = keyof typeof SAMPLES_PER_VALIDATION;
+
+/** Initial weights may have been trained on the same data, and would then know all of its training samples. */
+export function validationSourceOf({ start }: { readonly start: unknown }): ValidationSource {
+  return start === null ? 'train' : 'test';
+}
+
+/** Returns how many of so many samples are held out for validation. */
+export function validationCount(samples: number, source: ValidationSource): number {
+  return Math.min(MAX_VALIDATION_SAMPLES, Math.floor(samples / SAMPLES_PER_VALIDATION[source]));
 }
 
 /**
- * Moves a part of the training split to `validation`. As for the test set, that is the end of a text, or whole subjects,
- * or else random samples. Every class keeps a training sample.
+ * Moves a part of a split to `validation`. As for the test set, that is the end of a text, or whole subjects, or else
+ * random samples. Every class keeps a sample.
  */
-export function withValidation(dataset: Dataset, seed: number): Dataset {
-  const { train, outputShape } = dataset;
-  const wanted = validationCount(train.count);
+export function withValidation(dataset: Dataset, seed: number, source: ValidationSource): Dataset {
+  const split = dataset[source];
+  const wanted = validationCount(split.count, source);
   if (wanted < MIN_VALIDATION_SAMPLES) return dataset;
-  if (train.isText) {
-    const from = train.count - wanted;
-    const validation = partOf(train, wanted, (index) => from + index);
-    return { ...dataset, train: partOf(train, from - GAP_WINDOWS, (index) => index), validation };
+  if (split.isText) {
+    const from = split.count - wanted;
+    const validation = partOf(split, wanted, (index) => from + index);
+    return { ...dataset, [source]: partOf(split, from - GAP_WINDOWS, (index) => index), validation };
   }
-  const held = drawGroups(train, outputShape.at(-1)!, wanted, seededRandom(seed).fork('validation'));
+  const held = drawGroups(split, dataset.outputShape.at(-1)!, wanted, seededRandom(seed).fork('validation'));
   if (held.length < MIN_VALIDATION_SAMPLES) return dataset;
   const isHeld = new Set(held);
-  const kept = rowsWhere(firstRows(train.count), (index) => !isHeld.has(index));
+  const kept = rowsWhere(firstRows(split.count), (index) => !isHeld.has(index));
   return {
     ...dataset,
-    train: partOf(train, kept.length, (index) => kept[index]!),
-    validation: partOf(train, held.length, (index) => held[index]!),
+    [source]: partOf(split, kept.length, (index) => kept[index]!),
+    validation: partOf(split, held.length, (index) => held[index]!),
   };
 }
 
 /** Returns the samples of random subjects, one subject after the other. Whole subjects may add up to twice `wanted`. */
-function drawGroups(train: Split, classes: number, wanted: number, random: Random): number[] {
-  const { count, labels } = train;
-  const subjects = train.subjects?.();
+function drawGroups(split: Split, classes: number, wanted: number, random: Random): number[] {
+  const { count, labels } = split;
+  const subjects = split.subjects?.();
   const groups = subjects && [...Map.groupBy(subjects.keys(), (index) => subjects[index]).values()];
   const left = labels && countsOf(labels, classes);
   const held: number[] = [];

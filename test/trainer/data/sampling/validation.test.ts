@@ -11,17 +11,24 @@ const lines = (count: number, lineOf: (row: number) => string) =>
 const table = (count: number, first = 0) => `x,label\n${lines(count, (row) => `${first + row}.5,c${row % 3}`)}`;
 const rowsIn = (dataset: Dataset, split: Split) => new Set(samplesOf(dataset, split).map(String));
 const load = (files: Record<string, string>, data: Partial<DataSpec>, seed = 1) =>
-  loadDataset({ kind: 'table', path: '/data', train: null, test: null, validation: true, ...data }, seed, {
+  loadDataset({ kind: 'table', path: '/data', train: null, test: null, validation: 'train', ...data }, seed, {
     disk: memoryDisk(files),
     cacheFolder: '',
   });
 
 test('a tenth of the training samples moves to the validation split, and the rest of the data stays', async () => {
-  const [all, split] = [await openTable(table(500)), await openTable(table(500), { validation: true })];
+  const [all, split] = [await openTable(table(500)), await openTable(table(500), { validation: 'train' })];
   expect(all.validation).toBeUndefined();
   expect(split).toMatchObject({ train: { count: 360 }, validation: { count: 40 }, digest: all.digest });
   expect(rowsIn(split, split.train).union(rowsIn(split, split.validation!))).toEqual(rowsIn(all, all.train));
   expect(rowsIn(split, split.test)).toEqual(rowsIn(all, all.test));
+});
+
+test('half of the test set can be taken instead', async () => {
+  const [all, split] = [await openTable(table(500)), await openTable(table(500), { validation: 'test' })];
+  expect(split).toMatchObject({ train: { count: 400 }, test: { count: 50 }, validation: { count: 50 } });
+  expect(rowsIn(split, split.test).union(rowsIn(split, split.validation!))).toEqual(rowsIn(all, all.test));
+  expect(split.preparation).toEqual(all.preparation);
 });
 
 test('the seed of the data selects it', async () => {
