@@ -1,5 +1,5 @@
-import { MurmurError } from '../../src/support/errors.ts';
 import { formatCount, formatList, formatPercent, formatQuantity } from '../../src/support/format.ts';
+import { missingData } from './read-file.ts';
 
 /** A few bad samples are usual and barely change a result. Beyond this share, the model would learn other data. */
 export const MAX_LOST_SHARE = 0.01;
@@ -46,13 +46,8 @@ export function requireSmallLosses(place: string, losses: readonly DataLoss[]): 
     classes.length > 0
       ? `the ${classes.length === 1 ? 'class' : 'classes'} ${formatList(classes)}`
       : `${formatPercent(share)} of its data, and at most ${MAX_LOST_SHARE * 100} % may be skipped`;
-  throw new MurmurError({
-    code: 'DATA_MISSING',
-    field: 'data',
-    path: place,
-    problem: `would lose ${lost}: ${found.map(describeLoss).join('; ')}`,
-    hint: [...new Set(found.map(({ hint }) => hint))].join('; '),
-  });
+  const hints = [...new Set(found.map(({ hint }) => hint))].join('; ');
+  throw missingData('data', place, hints, `would lose ${lost}: ${found.map(describeLoss).join('; ')}`);
 }
 
 /** Describes a loss, as in "3 of 900 images without a label (a.png, b.png, c.png)". */

@@ -80,6 +80,21 @@ export interface Minibatch {
   readonly seed?: number;
 }
 
+/** Samples without their targets. */
+export type BatchInputs = Pick<Minibatch, 'count' | 'inputs'>;
+
+/** Returns a view of the samples from `from` up to `to`, without the batch's seed. */
+export function sliceBatch({ count, inputs, targets, taught }: Minibatch, from: number, to: number): Minibatch {
+  const rowsOf = (values: Float32Array) =>
+    values.subarray((from * values.length) / count, (to * values.length) / count);
+  return {
+    count: to - from,
+    inputs: rowsOf(inputs),
+    targets: rowsOf(targets),
+    ...(taught && { taught: rowsOf(taught) }),
+  };
+}
+
 /** Returns the number of values in one sample. */
 export function sampleSize({ sampleShape }: Pick<Dataset, 'sampleShape'>): number {
   return sampleShape.reduce((product, side) => product * side, 1);

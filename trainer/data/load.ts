@@ -9,6 +9,7 @@ import { type FileSource, findFiles } from './discovery/find-files.ts';
 import { augmented } from './images/augment.ts';
 import { withMistypedLabels } from './mistyped-labels.ts';
 import { type OpenData, openPrivateData } from './private-data.ts';
+import { nullOnFailure } from './read-file.ts';
 import { type Reference, withSavedClasses } from './reference.ts';
 import { refuseEmptyPath } from './refuse-empty-path.ts';
 import { HASHED_SAMPLES, withHoldoutRecord } from './sampling/holdout-record.ts';
@@ -114,15 +115,10 @@ export async function isTrainingData(place: string, disk: Disk, model: Reference
     reference: { ...model, isEvaluated: true },
     ...(input.kind === 'table' && { target: input.target }),
   };
-  try {
-    const load = (kind: string) => loadDataset({ ...fields, kind }, holdout.seed, { disk, cacheFolder: '' });
-    const { isHeldOut = false, preparation } = await firstReadable(await kindsAt(place, disk, '--data'), load);
-    return isHeldOut && preparation?.holdout?.digest === holdout.digest;
-  } catch (error) {
-    // The training data could be read in this way.
-    if (isFailure(error)) return false;
-    throw error;
-  }
+  const load = (kind: string) => loadDataset({ ...fields, kind }, holdout.seed, { disk, cacheFolder: '' });
+  // The training data could be read in this way, so a failure means that this is other data.
+  const dataset = await nullOnFailure(kindsAt(place, disk, '--data').then((kinds) => firstReadable(kinds, load)));
+  return dataset?.isHeldOut === true && dataset.preparation?.holdout?.digest === holdout.digest;
 }
 
 /**

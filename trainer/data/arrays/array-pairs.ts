@@ -5,7 +5,7 @@ import type { FileSet } from '../discovery/file-sets.ts';
 import { unreadable } from '../read-file.ts';
 import type { StoredArray } from './array-file.ts';
 import { type ArrayRole, arrayRole } from './array-names.ts';
-import { isText } from './npy-array.ts';
+import { isText, type NpyArray } from './npy-array.ts';
 
 /** The maximum number of target values per sample. The model file stores a name or a scale for each. */
 const MAX_TARGET_SIZE = 2 ** 16;
@@ -21,6 +21,13 @@ export interface ArrayPairs {
   /** Null if the data has no test arrays. */
   readonly test: ArrayPair | null;
   readonly notes: readonly string[];
+}
+
+/** One split: a pair of loaded arrays and the rows that belong to the split. */
+export interface Part {
+  readonly samples: NpyArray;
+  readonly targets: NpyArray;
+  readonly rows: Uint32Array;
 }
 
 interface NamedArray {

@@ -17,7 +17,7 @@ import { HASHED_SAMPLES } from '../sampling/holdout-record.ts';
 import { mergeRows } from '../sampling/merge-rows.ts';
 import { integersOf } from '../sampling/row-numbers.ts';
 import { arrayFiles } from './array-names.ts';
-import { type ArrayPair, findPairs } from './array-pairs.ts';
+import { type ArrayPair, findPairs, type Part } from './array-pairs.ts';
 import { imageLayout, pixelsOf } from './array-pixels.ts';
 import { type ArrayTargets, arrayTargets, sizeOf, targetsAsIn } from './array-targets.ts';
 import type { NpyArray } from './npy-array.ts';
@@ -33,13 +33,6 @@ export const arrays: DataSource = {
   options: ['shards', 'testPath'],
   open: openArrays,
 };
-
-/** One split: a pair of loaded arrays and the rows that belong to the split. */
-interface Part {
-  readonly samples: NpyArray;
-  readonly targets: NpyArray;
-  readonly rows: Uint32Array;
-}
 
 async function openArrays(
   fields: DataFields,

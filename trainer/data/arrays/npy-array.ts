@@ -35,36 +35,28 @@ export const RECORDS = 'records';
 
 type Kind = (view: DataView, at: number, isLittle: boolean) => number;
 
-/** Maps each dtype to a function that reads one element and to the typed array that stores the elements. */
-const kinds: Readonly<Record<string, readonly [read: Kind, held: 'bytes' | 'floats' | 'doubles']>> = {
-  b1: [(view, at) => view.getUint8(at), 'bytes'],
-  u1: [(view, at) => view.getUint8(at), 'bytes'],
-  i1: [(view, at) => view.getInt8(at), 'floats'],
-  u2: [(view, at, isLittle) => view.getUint16(at, isLittle), 'floats'],
-  i2: [(view, at, isLittle) => view.getInt16(at, isLittle), 'floats'],
-  u4: [(view, at, isLittle) => view.getUint32(at, isLittle), 'doubles'],
-  i4: [(view, at, isLittle) => view.getInt32(at, isLittle), 'doubles'],
-  u8: [(view, at, isLittle) => Number(view.getBigUint64(at, isLittle)), 'doubles'],
-  i8: [(view, at, isLittle) => Number(view.getBigInt64(at, isLittle)), 'doubles'],
-  f2: [(view, at, isLittle) => view.getFloat16(at, isLittle), 'floats'],
-  f4: [(view, at, isLittle) => view.getFloat32(at, isLittle), 'floats'],
-  f8: [(view, at, isLittle) => view.getFloat64(at, isLittle), 'floats'],
+/**
+ * Maps each dtype to a function that reads one element, the typed array that holds the elements, and the typed array
+ * through which little-endian elements can be copied all at once.
+ */
+const kinds: Readonly<
+  Record<string, readonly [read: Kind, held: new (length: number) => Numbers, stored?: ArrayType]>
+> = {
+  b1: [(view, at) => view.getUint8(at), Uint8Array, Uint8Array],
+  u1: [(view, at) => view.getUint8(at), Uint8Array, Uint8Array],
+  i1: [(view, at) => view.getInt8(at), Float32Array, Int8Array],
+  u2: [(view, at, isLittle) => view.getUint16(at, isLittle), Float32Array, Uint16Array],
+  i2: [(view, at, isLittle) => view.getInt16(at, isLittle), Float32Array, Int16Array],
+  u4: [(view, at, isLittle) => view.getUint32(at, isLittle), Float64Array, Uint32Array],
+  i4: [(view, at, isLittle) => view.getInt32(at, isLittle), Float64Array, Int32Array],
+  u8: [(view, at, isLittle) => Number(view.getBigUint64(at, isLittle)), Float64Array],
+  i8: [(view, at, isLittle) => Number(view.getBigInt64(at, isLittle)), Float64Array],
+  f2: [(view, at, isLittle) => view.getFloat16(at, isLittle), Float32Array],
+  f4: [(view, at, isLittle) => view.getFloat32(at, isLittle), Float32Array, Float32Array],
+  f8: [(view, at, isLittle) => view.getFloat64(at, isLittle), Float32Array, Float64Array],
 };
 
 type ArrayType = new (buffer: ArrayBufferLike, byteOffset: number, length: number) => ArrayLike<number>;
-
-/** The typed arrays through which little-endian elements can be copied all at once. */
-const arrayTypes: Readonly<Record<string, ArrayType>> = {
-  b1: Uint8Array,
-  u1: Uint8Array,
-  i1: Int8Array,
-  u2: Uint16Array,
-  i2: Int16Array,
-  u4: Uint32Array,
-  i4: Int32Array,
-  f4: Float32Array,
-  f8: Float64Array,
-};
 
 /** Returns the size of one element in bytes. Throws DATA_CORRUPT if the dtype is not supported. */
 export function elementBytes(file: string, type: string): number {
@@ -122,7 +114,6 @@ export class NpyElements {
       throw corrupt(file, 'shape', `an array of ${shape.join('x')} is too large to load`, 'use fewer samples');
     }
     const { isLittle, letter, width } = parseType(type);
-    this.#arrayType = isLittle || width === 1 ? arrayTypes[`${letter}${width}`] : undefined;
     this.#isFloat = letter === 'f';
     this.#bytes = elementBytes(file, type);
     if (isText(type)) {
@@ -136,13 +127,9 @@ export class NpyElements {
         texts[index] = textAt(view, from, this.#bytes, letter === 'U' ? (isLittle ? 'little' : 'big') : 'bytes');
       };
     } else {
-      const [read, held] = kinds[`${letter}${width}`]!;
-      const values =
-        held === 'bytes'
-          ? new Uint8Array(total)
-          : held === 'floats'
-            ? new Float32Array(total)
-            : new Float64Array(total);
+      const [read, Held, stored] = kinds[`${letter}${width}`]!;
+      const values = new Held(total);
+      this.#arrayType = isLittle || width === 1 ? stored : undefined;
       this.#values = values;
       this.#store = (view, from, index) => {
         values[index] = read(view, from, isLittle);

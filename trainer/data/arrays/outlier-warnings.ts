@@ -8,6 +8,7 @@ import {
   rangeLimit,
 } from '../tables/spread.ts';
 import { statistics, truncated } from '../tables/wording.ts';
+import type { Part } from './array-pairs.ts';
 import { corrupt, type NpyArray } from './npy-array.ts';
 import type { NumbersPreparation } from './numbers-preparation.ts';
 
@@ -19,13 +20,6 @@ interface Reference extends Moments {
   readonly limit: number;
 }
 
-/** The rows of a private array that are used for training. */
-interface PrivateArrays {
-  readonly samples: NpyArray;
-  readonly targets: NpyArray;
-  readonly rows: Uint32Array;
-}
-
 /**
  * Returns a warning for each column of a peer's private samples or regression targets that has values far outside the
  * range of the shared data set. The threshold is the same as for tables. Samples with several dimensions are checked as
@@ -34,12 +28,7 @@ interface PrivateArrays {
  * @param mayRefuse Whether to throw CONFIG_INVALID for a column in which a table would have too many values clipped.
  * @throws DATA_CORRUPT if a target is not finite
  */
-export function outlierWarnings(
-  shared: Dataset,
-  input: NumbersPreparation,
-  own: PrivateArrays,
-  mayRefuse: boolean,
-): string[] {
+export function outlierWarnings(shared: Dataset, input: NumbersPreparation, own: Part, mayRefuse: boolean): string[] {
   const { train } = shared;
   const columns = input.shape.length === 1 ? input.shape[0]! : 1;
   const inputScales = Array.from({ length: columns }, (_, column) => ({

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { MurmurError } from '../../../src/support/errors.ts';
+import type { MurmurError } from '../../../src/support/errors.ts';
 import { countProgress } from '../../../src/support/progress.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { type DataSource, privateDataOptions, type SampleCounts, usedSamples } from '../data-source.ts';
@@ -9,9 +9,11 @@ import { withDigest } from '../dataset-digest.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 import { normalizationTables } from '../images/normalization.ts';
 import { type SplitPixels, whiteLevel } from '../images/pixel-range.ts';
+import { missingData } from '../read-file.ts';
 import { evenSample } from '../sampling/even-sample.ts';
 import { cifarMirrors } from './cifar-files.ts';
 import { downloadArchive, type PublishedArchive } from './download-archive.ts';
+import { corrupt } from './idx.ts';
 
 const SIDE = 32;
 const PIXELS = SIDE * SIDE;
@@ -74,7 +76,7 @@ export async function readCifar(disk: Disk, form: CifarLayout, found: FileSet, c
     const present = batches.reduce((sum, { bytes }) => sum + bytes.length / recordBytes(form), 0);
     const count = usedSamples(name, counts[name], present, found.folder);
     const files = batches.map(({ bytes }) => bytes);
-    return new RecordSplit(files, form, evenSample(isPublished ? count : present, count), numbers);
+    return recordSplit(files, form, evenSample(isPublished ? count : present, count), numbers);
   };
   return withDigest({
     name: form.name,
@@ -165,51 +167,43 @@ async function readBatch(disk: Disk, form: CifarLayout, path: string): Promise<U
 async function missing(disk: Disk, { maxBytes, hint }: CifarLayout, path: string): Promise<MurmurError> {
   const packed = await disk.read(`${path}.xz`, maxBytes);
   const unpack = `unpack ${path}.xz and the other .xz files first, for example with "xz --decompress"`;
-  return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: packed ? unpack : hint });
+  return missingData('data.path', path, packed ? unpack : hint);
 }
 
-/** A split that concatenates the records of several files. */
-class RecordSplit implements Split {
-  readonly count: number;
-  readonly labels: Int32Array;
-  /** The file index and the byte offset of each sample's pixels. */
-  readonly #batchOf: Uint8Array;
-  readonly #pixelsAt: Uint32Array;
-  readonly #batches: readonly Uint8Array[];
-  readonly #numbers: readonly Float32Array[];
+/**
+ * A split that concatenates the records of several files.
+ * @param rows the ascending indices of the records to use
+ */
+function recordSplit(
+  batches: readonly Uint8Array[],
+  form: CifarLayout,
+  rows: Uint32Array,
+  tables: readonly Float32Array[],
+): Split {
+  const count = rows.length;
+  const labels = new Int32Array(count);
+  // The file index and the byte offset of each sample's pixels.
+  const batchOf = new Uint8Array(count);
+  const pixelsAt = new Uint32Array(count);
+  let [row, sample] = [0, 0];
+  batches.forEach((batch, number) => {
+    for (let at = form.labels; at < batch.length && sample < count; at += recordBytes(form)) {
+      if (row++ !== rows[sample]) continue;
+      labels[sample] = batch[at - 1]!;
+      batchOf[sample] = number;
+      pixelsAt[sample++] = at;
+    }
+  });
 
-  /** @param rows the ascending indices of the records to use */
-  constructor(batches: readonly Uint8Array[], form: CifarLayout, rows: Uint32Array, numbers: readonly Float32Array[]) {
-    const count = rows.length;
-    this.count = count;
-    this.labels = new Int32Array(count);
-    this.#batchOf = new Uint8Array(count);
-    this.#pixelsAt = new Uint32Array(count);
-    this.#batches = batches;
-    this.#numbers = numbers;
-    let [row, sample] = [0, 0];
-    batches.forEach((batch, number) => {
-      for (let at = form.labels; at < batch.length && sample < count; at += recordBytes(form)) {
-        if (row++ !== rows[sample]) continue;
-        this.labels[sample] = batch[at - 1]!;
-        this.#batchOf[sample] = number;
-        this.#pixelsAt[sample++] = at;
-      }
-    });
-  }
-
-  read(index: number, into: Float32Array, offset: number): void {
-    const pixels = this.#batches[this.#batchOf[index]!]!;
+  const read: Split['read'] = (index, into, offset) => {
+    const pixels = batches[batchOf[index]!]!;
     for (let channel = 0; channel < CHANNELS; channel++) {
-      const numbers = this.#numbers[channel]!;
-      const plane = this.#pixelsAt[index]! + channel * PIXELS;
+      const numbers = tables[channel]!;
+      const plane = pixelsAt[index]! + channel * PIXELS;
       for (let pixel = 0, to = offset + channel; pixel < PIXELS; pixel++, to += CHANNELS) {
         into[to] = numbers[pixels[plane + pixel]!]!;
       }
     }
-  }
-}
-
-function corrupt(file: string, field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint: 'download the file again' });
+  };
+  return { count, labels, read };
 }

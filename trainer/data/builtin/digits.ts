@@ -38,39 +38,30 @@ export function digitsDataset(options: { seed: number; train: number; test: numb
     sampleShape: [DIGIT_SIDE, DIGIT_SIDE],
     ...classificationFields(CLASSES),
     digest: null,
-    train: new DigitSplit('train', options.train, random),
-    test: new DigitSplit('test', options.test, random),
+    train: digitSplit('train', options.train, random),
+    test: digitSplit('test', options.test, random),
   };
 }
 
-class DigitSplit implements Split {
-  readonly count: number;
-  readonly labels: Int32Array;
-  readonly #random: Random;
-  readonly #pen = new DigitPen();
-  readonly #pixels: Uint8Array;
-  readonly #drawn: Uint8Array;
-
-  constructor(name: 'train' | 'test', count: number, random: Random) {
-    if (!Number.isInteger(count) || count < 1 || count > MAX_DIGITS) {
-      throw configError(`data.${name}`, `cannot generate ${count} samples`, `use an integer from 1 to ${MAX_DIGITS}`);
-    }
-    this.count = count;
-    this.#random = random.fork(name);
-    this.labels = balancedLabels(count, this.#random.fork('labels'));
-    this.#pixels = new Uint8Array(count * SAMPLE_BYTES);
-    this.#drawn = new Uint8Array(count);
+function digitSplit(name: 'train' | 'test', count: number, parent: Random): Split {
+  if (!Number.isInteger(count) || count < 1 || count > MAX_DIGITS) {
+    throw configError(`data.${name}`, `cannot generate ${count} samples`, `use an integer from 1 to ${MAX_DIGITS}`);
   }
+  const random = parent.fork(name);
+  const labels = balancedLabels(count, random.fork('labels'));
+  const pen = new DigitPen();
+  const pixels = new Uint8Array(count * SAMPLE_BYTES);
+  const drawn = new Uint8Array(count);
 
-  read(index: number, into: Float32Array, offset: number): void {
+  const read: Split['read'] = (index, into, offset) => {
     const from = index * SAMPLE_BYTES;
-    if (this.#drawn[index] === 0) {
-      const pixels = this.#pixels.subarray(from, from + SAMPLE_BYTES);
-      this.#pen.write(this.labels[index]!, this.#random.fork(index), pixels);
-      this.#drawn[index] = 1;
+    if (drawn[index] === 0) {
+      pen.write(labels[index]!, random.fork(index), pixels.subarray(from, from + SAMPLE_BYTES));
+      drawn[index] = 1;
     }
-    scaleBytes(this.#pixels, from, SAMPLE_BYTES, into, offset);
-  }
+    scaleBytes(pixels, from, SAMPLE_BYTES, into, offset);
+  };
+  return { count, labels, read };
 }
 
 /** Returns labels in shuffled blocks of the ten digits, so that any number of samples is balanced. */

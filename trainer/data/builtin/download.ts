@@ -1,8 +1,15 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { join } from 'node:path';
-import { isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { isFailure, type MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
-import { type FetchComponents, fetchFile, type PublishedFile, rootMessage } from '../../../src/system/download.ts';
+import {
+  type FetchComponents,
+  type FetchOptions,
+  fetchFile,
+  type PublishedFile,
+  rootMessage,
+} from '../../../src/system/download.ts';
+import { missingData, nullOnFailure } from '../read-file.ts';
 
 const LOCAL_COPY_HINT = 'set data.path (or --data) to a folder that holds the files';
 const CORRUPT_HINT = `try again later, or ${LOCAL_COPY_HINT}`;
@@ -11,13 +18,10 @@ export interface DownloadComponents extends FetchComponents {
   readonly disk: Disk;
 }
 
-export interface DownloadOptions {
+/** Cancellation does not throw, so the caller must check the signal. */
+export interface DownloadOptions extends Omit<FetchOptions, 'hint'> {
   /** Base URLs, each ending in a slash. */
   readonly mirrors: readonly string[];
-  /** Called during a download with the bytes received so far and the file's total size. */
-  readonly onProgress?: ((file: string, bytes: number, total: number) => void) | undefined;
-  /** Cancels the download. Cancellation does not throw, so the caller must check the signal. */
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -43,14 +47,9 @@ export async function downloadFiles(
 
 /** Whether the file exists with the published size and checksum. */
 export async function isPresent(disk: Disk, path: string, file: PublishedFile): Promise<boolean> {
-  try {
-    const content = await disk.read(path, file.bytes);
-    return content !== null && matches(content, file);
-  } catch (error) {
-    // The file is larger than the published one, so treat it as damaged.
-    if (isFailure(error, 'DATA_CORRUPT')) return false;
-    throw error;
-  }
+  // A file that is larger than the published one counts as damaged.
+  const content = await nullOnFailure(disk.read(path, file.bytes), 'DATA_CORRUPT');
+  return content !== null && matches(content, file);
 }
 
 /**
@@ -79,22 +78,11 @@ export async function fetchFromAny(
       problems.push(`${url}: ${rootMessage(error)}`);
     }
   }
-  throw (
-    corrupt ??
-    new MurmurError({
-      code: 'DATA_MISSING',
-      field: 'data.path',
-      path,
-      hint: `the download failed (${problems.join(', ')}), so ${LOCAL_COPY_HINT}`,
-    })
-  );
+  const hint = `the download failed (${problems.join(', ')}), so ${LOCAL_COPY_HINT}`;
+  throw corrupt ?? missingData('data.path', path, hint);
 }
 
 /** Whether `content` has the published size and checksum. */
 export function matches(content: Uint8Array, file: PublishedFile): boolean {
-  return content.length === file.bytes && sha256(content) === file.sha256;
-}
-
-function sha256(content: Uint8Array): string {
-  return createHash('sha256').update(content).digest('hex');
+  return content.length === file.bytes && hash('sha256', content) === file.sha256;
 }

@@ -3,6 +3,7 @@ import type { Disk } from '../../../src/system/disk.ts';
 import { type FileConvention, type SampleCounts, usedSamples } from '../data-source.ts';
 import type { FileSet } from '../discovery/file-sets.ts';
 import type { LabeledPixels } from '../images/pixel-dataset.ts';
+import { missingData } from '../read-file.ts';
 import { evenSample } from '../sampling/even-sample.ts';
 import { type IdxArray, MAX_IDX_BYTES, parseIdx } from './idx.ts';
 
@@ -56,7 +57,7 @@ export async function readIdxFiles(
     const path = files.get(part)!;
     const content = await disk.read(path, MAX_IDX_BYTES);
     if (content !== null) return parseIdx(path, content, dimensions);
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: 'check that the file still exists' });
+    throw missingData('data.path', path, 'check that the file still exists');
   };
   const labels = { trainLabels: await read('train-labels', 1), testLabels: await read('t10k-labels', 1) };
   for (const array of Object.values(labels)) requireLabels(array);

@@ -123,6 +123,6 @@ function unpack(file: string, content: Uint8Array): Uint8Array {
   }
 }
 
-function corrupt(file: string, field: string, problem: string, hint = 'download the file again'): MurmurError {
+export function corrupt(file: string, field: string, problem: string, hint = 'download the file again'): MurmurError {
   return new MurmurError({ code: 'DATA_CORRUPT', file, field, problem, hint });
 }

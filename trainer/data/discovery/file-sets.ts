@@ -91,9 +91,7 @@ function deepestFirst(candidates: readonly Candidate[]): [Folder, Candidate[]][]
   const below = new Map<Folder, Candidate[]>();
   for (const candidate of candidates) {
     for (let folder: Folder | null = candidate.folder; folder !== null; folder = folder.parent) {
-      const all = below.get(folder);
-      if (all === undefined) below.set(folder, [candidate]);
-      else all.push(candidate);
+      below.getOrInsert(folder, []).push(candidate);
     }
   }
   return [...below].sort(([a], [b]) => b.path.length - a.path.length);

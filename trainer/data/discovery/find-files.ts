@@ -1,10 +1,10 @@
 import { basename, dirname, extname, join } from 'node:path';
-import { configError, isFailure, MurmurError } from '../../../src/support/errors.ts';
+import { configError, type MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { arrayFiles } from '../arrays/array-names.ts';
 import type { DataSource, FileConvention } from '../data-source.ts';
 import { findImageColumn, findMetadata, openImageTable } from '../images/image-metadata.ts';
-import { openExisting } from '../read-file.ts';
+import { missingData, nullOnFailure, openExisting } from '../read-file.ts';
 import { openRecords, RECORDS_NAME } from '../records/open-records.ts';
 import { partitionFolders } from '../records/partitions.ts';
 import { joinShards } from '../records/shards.ts';
@@ -94,12 +94,9 @@ async function hasImageMetadata(disk: Disk, place: string): Promise<boolean> {
   const names = tree?.files.map(({ name }) => name) ?? [basename(place)];
   if (tree?.whole !== false && !names.some((name) => name.startsWith('metadata.'))) return false;
   const [path] = (await findMetadata(disk, place))?.train ?? [];
-  try {
-    return path !== undefined && findImageColumn(await openImageTable(disk, path)) !== undefined;
-  } catch (error) {
-    if (isFailure(error, 'DATA_CORRUPT') || isFailure(error, 'DATA_MISSING')) return false;
-    throw error;
-  }
+  if (path === undefined) return false;
+  const table = await nullOnFailure(openImageTable(disk, path), 'DATA_CORRUPT', 'DATA_MISSING');
+  return table !== null && findImageColumn(table) !== undefined;
 }
 
 /** Finds a table among the files whose names match `names`. Returns null if there is none. Throws CONFIG_INVALID. */
@@ -205,7 +202,7 @@ async function setOfFile(
   const file = exists ? { folder: { path: folder, parent: null }, name } : undefined;
   if (file === undefined && search.sources.length > 1) {
     const hint = 'the file or folder does not exist, so check the path';
-    throw new MurmurError({ code: 'DATA_MISSING', field: search.field, path, hint });
+    throw missingData(search.field, path, hint);
   }
   if (file === undefined || !isWanted(file)) return { lacking: [] };
   const whole = wholeSet([file], path, search);
@@ -368,8 +365,6 @@ function onlyOne(found: readonly FoundSet[], place: string, search: Search): Fou
 
 /** Returns the most specific error for a folder that has no complete data set of the requested kinds. */
 function missing(files: FolderTree['files'], place: string, { sources, others, field }: Search): MurmurError {
-  const failure = (path: string, hint: string, problem?: string) =>
-    new MurmurError({ code: 'DATA_MISSING', field, path, hint, ...(problem === undefined ? {} : { problem }) });
   const forms = sources.map((source) => source.files);
   const hint =
     forms.length === 1
@@ -379,39 +374,34 @@ function missing(files: FolderTree['files'], place: string, { sources, others, f
     const { broken } = setsOf(files, form);
     if (broken === null) continue;
     const [, name] = Object.entries(form.needed).find(([part]) => !broken.files.has(part))!;
-    return failure(
-      join(broken.folder, broken.set === '' ? name : `${broken.set}-${name}`),
-      hint,
-      'is missing from its data set',
-    );
+    const path = join(broken.folder, broken.set === '' ? name : `${broken.set}-${name}`);
+    return missingData(field, path, hint, 'is missing from its data set');
   }
   const other = others.find(
     (source) =>
       !sources.includes(source) &&
       (files.some(({ name }) => source.files.partOf(name) !== null) || source.files.accepts?.(files)),
   );
-  if (other !== undefined)
-    return failure(
-      place,
-      `found ${other.files.description}, so set data.kind=${other.name}`,
-      'holds another kind of data',
-    );
+  if (other !== undefined) {
+    const fix = `found ${other.files.description}, so set data.kind=${other.name}`;
+    return missingData(field, place, fix, 'holds another kind of data');
+  }
   if (IMAGE_NAME.test(place) && files.some(({ folder, name }) => join(folder.path, name) === join(place))) {
     const fix = 'give a folder with one subfolder of images per class, or use murmur predict to classify this image';
-    return failure(place, fix, 'is a single image without a label');
+    return missingData(field, place, fix, 'is a single image without a label');
   }
   const otherForm = unsupportedFormatHint(files);
   if (otherForm !== null) {
     const hasOnlyImages = files.every(({ name }) => IMAGE_NAME.test(name));
-    return failure(place, otherForm, hasOnlyImages ? 'has no class folders' : 'is in an unsupported format');
+    return missingData(field, place, otherForm, hasOnlyImages ? 'has no class folders' : 'is in an unsupported format');
   }
   if (files.some(({ folder, name }) => join(folder.path, name) === join(place))) {
     const kinds = 'set data.kind=table if it holds rows, or data.kind=text if it holds plain text';
     const problem =
       extname(place) === '' ? 'has no file extension' : `has the unknown file extension ${extname(place)}`;
-    return failure(place, forms.length === 1 ? hint : kinds, problem);
+    return missingData(field, place, forms.length === 1 ? hint : kinds, problem);
   }
   // If the folder is empty, name one of the expected files.
   const [name] = forms.length === 1 && files.length === 0 ? Object.values(forms[0]!.needed) : [''];
-  return failure(join(place, name!), hint);
+  return missingData(field, join(place, name!), hint);
 }

@@ -1,9 +1,9 @@
 import { basename, join } from 'node:path';
-import { isFailure, MurmurError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { arrayFiles, arrayRole } from '../arrays/array-names.ts';
 import type { FileConvention } from '../data-source.ts';
+import { missingData, nullOnFailure } from '../read-file.ts';
 import { joinShards } from '../records/shards.ts';
 import { openFile } from '../tables/open-rows.ts';
 import { hasSplitName, tableFiles, tableName } from '../tables/table-files.ts';
@@ -43,9 +43,7 @@ export async function refuseLeftOutFiles(
   });
   if (others.length === 0) return;
   const layoutOf = (path: string) =>
-    (form === tableFiles ? columnsOf(disk, path) : sampleShapeOf(disk, path)).catch((error) =>
-      isFailure(error) ? null : Promise.reject(error),
-    );
+    nullOnFailure(form === tableFiles ? columnsOf(disk, path) : sampleShapeOf(disk, path));
   const layout = await layoutOf(train);
   if (layout === null) return;
   const lost: string[] = [];
@@ -57,13 +55,9 @@ export async function refuseLeftOutFiles(
   const same = form === tableFiles ? 'columns' : 'sample shape';
   const joining = form === tableFiles ? 'name the files train-1, train-2 and so on' : 'concatenate the arrays';
   const isSingle = (shards?.get('train')?.length ?? 1) === 1;
-  throw new MurmurError({
-    code: 'DATA_MISSING',
-    field,
-    path: place,
-    problem: `has files with the name or the ${same} of ${train} that would not be read: ${formatList(lost)}`,
-    hint: `to use them, ${joining}; otherwise move them away${isSingle ? `, or give the path ${train}` : ''}`,
-  });
+  const problem = `has files with the name or the ${same} of ${train} that would not be read: ${formatList(lost)}`;
+  const hint = `to use them, ${joining}; otherwise move them away${isSingle ? `, or give the path ${train}` : ''}`;
+  throw missingData(field, place, hint, problem);
 }
 
 /** Returns a path or a name without its extension. */

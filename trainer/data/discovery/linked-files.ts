@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { MurmurError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
+import { missingData } from '../read-file.ts';
 import { type FolderTree, type FoundFile, folderTree } from './folder-tree.ts';
 
 /** Bounds the time for a folder with many links. */
@@ -38,6 +38,6 @@ export async function requireNoBrokenLinks(disk: Disk, field: string, links: rea
   for (const path of links) {
     if ((await disk.list(path, 0)) !== null) continue;
     const hint = 'restore or mount its target, or delete the link';
-    throw new MurmurError({ code: 'DATA_MISSING', field, path, problem: 'is a broken link', hint });
+    throw missingData(field, path, hint, 'is a broken link');
   }
 }

@@ -1,11 +1,11 @@
 import { extname, join, sep } from 'node:path';
-import { configError, MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import { countProgress } from '../../../src/support/progress.ts';
 import type { Disk, FolderEntry } from '../../../src/system/disk.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
 import { requireNoBrokenLinks } from '../discovery/linked-files.ts';
 import { isSystemName } from '../discovery/system-files.ts';
-import { unreadable } from '../read-file.ts';
+import { missingData, unreadable } from '../read-file.ts';
 import { detectFormat } from './detect-format.ts';
 import { isImageName, isSupportedFormat, isSupportedImageName, SUPPORTED_FORMATS } from './image-formats.ts';
 import { type ImageFile, inOrder, MAX_FILES } from './image-order.ts';
@@ -189,7 +189,7 @@ class Lister {
       const hint = `convert the images to ${SUPPORTED_FORMATS}`;
       throw unreadable(file, 'format', `${format} is not supported`, hint);
     }
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: HINT });
+    throw missingData('data.path', path, HINT);
   }
 
   /** Adds the images in a folder and its subfolders to `into`. Returns the number of other files. */
@@ -221,15 +221,13 @@ class Lister {
   }
 
   #listOnce(path: string): Promise<FolderEntry[]> {
-    const seen = this.#seen.get(path) ?? this.#list(path);
-    this.#seen.set(path, seen);
-    return seen;
+    return this.#seen.getOrInsertComputed(path, () => this.#list(path));
   }
 
   /** Lists a folder in name order, without hidden files. */
   async #list(path: string): Promise<FolderEntry[]> {
     const entries = await this.#disk.list(path, this.#left + 1);
-    if (entries === null) throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: HINT });
+    if (entries === null) throw missingData('data.path', path, HINT);
     this.#left -= entries.length;
     if (this.#left < 0) {
       const problem = `the data set has more than ${MAX_FILES} files (the limit was reached in ${path})`;

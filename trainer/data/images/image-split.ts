@@ -18,50 +18,37 @@ export interface ImageShape {
   readonly numbers: readonly Float32Array[];
 }
 
-/** A split of encoded images. Each image is decoded when it is first read. */
-export class ImageSplit implements Split {
-  readonly count: number;
-  readonly labels: Int32Array;
-  readonly #images: CheckedImages;
-  readonly #places: Uint32Array;
-  readonly #form: ImageShape;
-  readonly #kept = new Map<number, Uint8Array>();
-  #room = MAX_CACHE_BYTES;
-
-  /**
-   * @param places the indices of the split's samples in `images`
-   * @param opened the images that are already decoded, by their index in `images`
-   */
-  constructor(images: CheckedImages, places: Uint32Array, form: ImageShape, opened: ReadonlyMap<number, Image>) {
-    this.count = places.length;
-    this.labels = Int32Array.from(places, (place) => images.files[place]!.label);
-    this.#images = images;
-    this.#places = places;
-    this.#form = form;
-    for (const [place, image] of opened) this.#keep(place, image);
-  }
-
-  read(index: number, into: Float32Array, offset: number): void {
-    writeNormalized(this.#pixelsOf(this.#places[index]!), this.#form.numbers, into, offset);
-  }
-
-  #pixelsOf(place: number): Uint8Array {
-    return this.#kept.get(place) ?? this.#keep(place, this.#thumbnail(place) ?? this.#images.openOrReplace(place));
-  }
-
-  #thumbnail(place: number): Image | undefined {
-    const { height, width, channels } = this.#form;
-    const image = this.#images.thumbnail(place);
-    return image?.height === height && image.width === width && image.channels === channels ? image : undefined;
-  }
-
-  #keep(place: number, image: Image): Uint8Array {
-    const { height, width, channels } = this.#form;
+/**
+ * A split of encoded images. Each image is decoded when it is first read.
+ * @param places the indices of the split's samples in `images`
+ * @param opened the images that are already decoded, by their index in `images`
+ */
+export function imageSplit(
+  images: CheckedImages,
+  places: Uint32Array,
+  { height, width, channels, numbers }: ImageShape,
+  opened: ReadonlyMap<number, Image>,
+): Split {
+  const kept = new Map<number, Uint8Array>();
+  let room = MAX_CACHE_BYTES;
+  const keep = (place: number, image: Image) => {
     const { pixels } = resized(withChannels(image, channels), width, height);
-    if (pixels.length <= this.#room) {
-      this.#room -= pixels.length;
-      this.#kept.set(place, pixels);
+    if (pixels.length <= room) {
+      room -= pixels.length;
+      kept.set(place, pixels);
     }
     return pixels;
-  }
+  };
+  const thumbnail = (place: number) => {
+    const image = images.thumbnail(place);
+    return image?.height === height && image.width === width && image.channels === channels ? image : undefined;
+  };
+  const pixelsOf = (place: number) => kept.get(place) ?? keep(place, thumbnail(place) ?? images.openOrReplace(place));
+
+  for (const [place, image] of opened) keep(place, image);
+  return {
+    count: places.length,
+    labels: Int32Array.from(places, (place) => images.files[place]!.label),
+    read: (index, into, offset) => writeNormalized(pixelsOf(places[index]!), numbers, into, offset),
+  };
 }

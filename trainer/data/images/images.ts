@@ -22,7 +22,7 @@ import { type Image, type ImageSize, isGrayscale } from './image.ts';
 import { CHECKED_IMAGES, type CheckedImages, ImageCheck } from './image-check.ts';
 import { hasImages, type ImageListing } from './image-folder.ts';
 import type { ImageFile } from './image-order.ts';
-import { type ImageShape, ImageSplit } from './image-split.ts';
+import { type ImageShape, imageSplit } from './image-split.ts';
 import { imageLosses } from './lost-images.ts';
 import { imagePreparation, normalizationTables } from './normalization.ts';
 import { whiteLevel } from './pixel-range.ts';
@@ -92,9 +92,9 @@ async function openImages(fields: DataFields, context: SourceContext): Promise<D
     losses,
     lateLosses: () => check.lateLosses(),
     isHeldOut: listed.test === null && context.holdsOut,
-    train: new ImageSplit(trainImages, train.used, form, inspected.train.opened),
-    test: new ImageSplit(testImages, test.used, form, inspected.test.opened),
-    ...(fields.test !== null && { firstHeldOut: new ImageSplit(testImages, test.first, form, new Map()) }),
+    train: imageSplit(trainImages, train.used, form, inspected.train.opened),
+    test: imageSplit(testImages, test.used, form, inspected.test.opened),
+    ...(fields.test !== null && { firstHeldOut: imageSplit(testImages, test.first, form, new Map()) }),
   });
 }
 

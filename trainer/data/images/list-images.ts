@@ -1,7 +1,8 @@
-import { configError, isFailure } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import type { SourceContext } from '../data-source.ts';
 import { findRecordSplits } from '../discovery/find-files.ts';
 import { folderTree } from '../discovery/folder-tree.ts';
+import { nullOnFailure } from '../read-file.ts';
 import type { RecordFile } from '../records/records.ts';
 import type { Splits } from '../tables/table-files.ts';
 import { hasImages, type ImageListing, listImageFolder } from './image-folder.ts';
@@ -48,11 +49,6 @@ async function findImageTable({ disk, place }: Place): Promise<{ splits: Splits;
  * The fallback for metadata without labels, such as captions. Returns the folders if they are classes and not splits.
  */
 async function classFolders({ disk, place }: Place): Promise<ImageListing | null> {
-  try {
-    const listed = await listImageFolder(disk, place);
-    return listed.classes.filter((name) => splitOfFolder(name) === null).length > 1 ? listed : null;
-  } catch (error) {
-    if (isFailure(error, 'DATA_MISSING')) return null;
-    throw error;
-  }
+  const listed = await nullOnFailure(listImageFolder(disk, place), 'DATA_MISSING');
+  return listed !== null && listed.classes.filter((name) => splitOfFolder(name) === null).length > 1 ? listed : null;
 }

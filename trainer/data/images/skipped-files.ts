@@ -13,9 +13,8 @@ export class SkippedFiles {
 
   /** Records a problem with a file that is still used. */
   warn(reason: string, example: string): void {
-    const known = this.#reasons.get(reason) ?? { line: this.notes.length, first: example, count: 0 };
+    const known = this.#reasons.getOrInsert(reason, { line: this.notes.length, first: example, count: 0 });
     known.count++;
-    this.#reasons.set(reason, known);
     const others = known.count === 1 ? '' : ` and ${known.count - 1} more`;
     this.notes[known.line] = `${reason} (${known.first}${others})`;
   }

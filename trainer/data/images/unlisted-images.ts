@@ -62,9 +62,8 @@ function stemsByFolder(files: ListedImages['files']): Map<string, Set<string>> {
   const byPath = Map.groupBy(files, ({ folder }) => folder);
   const stems = new Map<string, Set<string>>();
   for (const [folder, own] of byPath) {
-    const known = stems.get(keyOf(folder)) ?? new Set();
+    const known = stems.getOrInsert(keyOf(folder), new Set());
     for (const { name } of own) known.add(stemOf(name));
-    stems.set(keyOf(folder), known);
   }
   return stems;
 }

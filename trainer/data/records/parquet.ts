@@ -1,6 +1,7 @@
 import { basename } from 'node:path';
 import { type DecodedArray, type FileMetaData, type ParquetScan, parquetSchema, type SchemaTree } from 'hyparquet';
 import { countProgress } from '../../../src/support/progress.ts';
+import { tryOrNull } from '../../../src/support/try-or-null.ts';
 import type { LargeFile } from '../../../src/system/disk.ts';
 import { unreadable } from '../read-file.ts';
 import { unitsPerSecondOf } from './parquet-durations.ts';
@@ -118,12 +119,9 @@ function typeOf({ element, children }: SchemaTree, feature: unknown): ValueType 
 
 /** Returns the JSON object that a library stored in the footer, or an empty object if it is absent or malformed. */
 function metadataEntry(metadata: FileMetaData, key: string): Record<string, unknown> {
-  try {
-    const entry: unknown = JSON.parse(metadata.key_value_metadata?.find((each) => each.key === key)?.value ?? '{}');
-    return isObject(entry) ? entry : {};
-  } catch {
-    return {};
-  }
+  const text = metadata.key_value_metadata?.find((each) => each.key === key)?.value ?? '{}';
+  const entry: unknown = tryOrNull(() => JSON.parse(text));
+  return isObject(entry) ? entry : {};
 }
 
 function bufferOf(file: LargeFile) {

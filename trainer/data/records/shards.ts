@@ -1,8 +1,8 @@
 import { basename, dirname, join } from 'node:path';
-import { MurmurError } from '../../../src/support/errors.ts';
 import { formatCount, formatList } from '../../../src/support/format.ts';
 import type { SetFile } from '../discovery/file-sets.ts';
 import type { Folder, FoundFile } from '../discovery/folder-tree.ts';
+import { missingData } from '../read-file.ts';
 import { SPLITS, tableName } from '../tables/table-files.ts';
 import { partitionFolders } from './partitions.ts';
 
@@ -82,13 +82,10 @@ export function requireAllShards(field: string, shards: readonly string[]): void
       if (!numbers.has(number)) missing.push(nameOf(number));
     }
     const others = count - numbers.size > missing.length ? ' and others' : '';
-    throw new MurmurError({
-      code: 'DATA_MISSING',
-      field,
-      path: dirname(path),
-      problem: `has only ${formatCount(numbers.size)} of ${formatCount(count)} shards, and lacks ${formatList(missing)}${others}`,
-      hint: 'add the missing files; to use only those that are there, name them like train-1, train-2 and so on, without gaps',
-    });
+    const problem = `has only ${formatCount(numbers.size)} of ${formatCount(count)} shards, and lacks ${formatList(missing)}${others}`;
+    const hint =
+      'add the missing files; to use only those that are there, name them like train-1, train-2 and so on, without gaps';
+    throw missingData(field, dirname(path), hint, problem);
   }
 }
 

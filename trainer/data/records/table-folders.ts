@@ -1,7 +1,8 @@
 import { dirname } from 'node:path';
-import { configError, MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
+import { missingData } from '../read-file.ts';
 import { partitionFolders } from './partitions.ts';
 import { requireAllShards } from './shards.ts';
 
@@ -31,12 +32,8 @@ export async function requireWholeTable(disk: Disk, field: string, shards: reado
     }
     const lost = [...names].flatMap((name) => CHECKSUM.exec(name)?.[1] ?? []).filter((part) => !names.has(part));
     if (lost.length === 0 || names.size === MAX_ENTRIES) continue;
-    throw new MurmurError({
-      code: 'DATA_MISSING',
-      field,
-      path: folder,
-      problem: `lacks ${formatList(lost.sort().slice(0, MAX_NAMED))}${lost.length > MAX_NAMED ? ' and others' : ''}, although their .crc files are there`,
-      hint: 'add the missing files; to use only those that are there, remove the hidden .crc files',
-    });
+    const problem = `lacks ${formatList(lost.sort().slice(0, MAX_NAMED))}${lost.length > MAX_NAMED ? ' and others' : ''}, although their .crc files are there`;
+    const hint = 'add the missing files; to use only those that are there, remove the hidden .crc files';
+    throw missingData(field, folder, hint, problem);
   }
 }

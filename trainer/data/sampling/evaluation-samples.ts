@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/support/random.ts';
-import { type Dataset, type Minibatch, readTargets, type Split, sampleSize } from '../dataset.ts';
+import { type BatchInputs, type Dataset, type Minibatch, readTargets, type Split, sampleSize } from '../dataset.ts';
 import { evenSample } from './even-sample.ts';
 
 /**
@@ -20,7 +20,7 @@ const MAX_DRAWN_VALUES = 2 ** 26;
  * Returns training samples for calibrating batch norm statistics. One sample is drawn at random from each equal slice
  * of the data. A fixed stride could hit only one class if the classes alternate.
  */
-export function calibrationSamples(dataset: Dataset, random: Random): Pick<Minibatch, 'count' | 'inputs'> {
+export function calibrationSamples(dataset: Dataset, random: Random): BatchInputs {
   const { train } = dataset;
   const size = sampleSize(dataset);
   const count = Math.min(CALIBRATION_SAMPLES, train.count);

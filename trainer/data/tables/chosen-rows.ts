@@ -1,6 +1,6 @@
-import { MurmurError } from '../../../src/support/errors.ts';
 import type { DataLoss } from '../data-loss.ts';
 import type { HoldoutOptions, SampleCounts } from '../data-source.ts';
+import { missingData } from '../read-file.ts';
 import { evenSampleOf } from '../sampling/even-sample.ts';
 import { holdoutSelector, holdoutSplit, SAMPLES_PER_TEST } from '../sampling/holdout.ts';
 import { HASHED_SAMPLES } from '../sampling/holdout-record.ts';
@@ -113,8 +113,7 @@ class LabeledScan {
       this.count = 0;
       this.#files.clear();
       return this.#all.read((cells, place, shard = this.#file) => {
-        if (!this.#files.has(shard)) this.#files.set(shard, { labeled: 0, unlabeled: 0 });
-        const file = this.#files.get(shard)!;
+        const file = this.#files.getOrInsert(shard, { labeled: 0, unlabeled: 0 });
         const value = cells[target]!.trim();
         if (isMissing(value) && !isClass(value)) {
           if (holdsNoData(cells)) return true;
@@ -167,12 +166,6 @@ class LabeledScan {
     const [path] = files.find(([, { labeled }]) => labeled === 0) ?? [];
     if (path === undefined) return [loss, ...(this.#all.losses ?? [])];
     const problem = `is a shard without any value for the target ${name}`;
-    throw new MurmurError({
-      code: 'DATA_MISSING',
-      field: 'data',
-      path,
-      problem,
-      hint: 'add the values, or move the file away',
-    });
+    throw missingData('data', path, 'add the values, or move the file away', problem);
   }
 }

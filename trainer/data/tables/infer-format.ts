@@ -184,8 +184,7 @@ const decisiveCache = new WeakMap<readonly Column[], Map<CellFormat, { count: nu
 
 /** Finds cells in the other columns that parse in only one of the two formats. */
 function decisiveCells({ formats }: Evidence, asking: Column, { columns }: FileColumns): Evidence['only'] {
-  const cache = decisiveCache.get(columns) ?? new Map<CellFormat, { count: number; only: Evidence['only'] }>();
-  decisiveCache.set(columns, cache);
+  const cache = decisiveCache.getOrInsert(columns, new Map());
   const cached = cache.get(formats[0]);
   // Columns reach `MAX_DISTINCT` at different rows. They reuse one scan until the table has doubled in length.
   const growth = asking.texts.length === MAX_DISTINCT ? 2 : 1;

@@ -50,8 +50,7 @@ function groupsByInteger(valueIn: (row: number) => number, rows: Uint32Array): n
     const value = valueIn(row);
     if (Number.isNaN(value)) continue;
     if (!Number.isInteger(value)) return [];
-    if (!groups.has(value)) groups.set(value, []);
-    groups.get(value)!.push(row);
+    groups.getOrInsert(value, []).push(row);
   }
   return Array.from(Float64Array.from(groups.keys()).sort(), (value) => groups.get(value)!);
 }
@@ -60,8 +59,7 @@ function groupsByInteger(valueIn: (row: number) => number, rows: Uint32Array): n
 const samples = new WeakMap<Uint32Array, Uint32Array>();
 
 function sampleOf(rows: Uint32Array): Uint32Array {
-  if (!samples.has(rows)) samples.set(rows, evenSampleOf(rows, MAX_ROWS));
-  return samples.get(rows)!;
+  return samples.getOrInsertComputed(rows, () => evenSampleOf(rows, MAX_ROWS));
 }
 
 /** The mean of some numbers, and the variance of that mean. */

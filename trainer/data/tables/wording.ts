@@ -1,3 +1,5 @@
+import type { Moments } from './spread.ts';
+
 const MAX_QUOTED_CHARACTERS = 40;
 const MAX_EXAMPLES = 5;
 
@@ -13,15 +15,7 @@ export function examples(texts: readonly string[]): string {
 }
 
 /** Formats a column's mean and standard deviation in the column's own unit. */
-export function statistics({
-  mean,
-  deviation,
-  unit,
-}: {
-  mean: number;
-  deviation: number;
-  unit?: string | undefined;
-}): string {
+export function statistics({ mean, deviation, unit }: Moments & { unit?: string | undefined }): string {
   const rounded = (value: number) => Number(value.toPrecision(4));
   if (unit === 'percent') return `mean ${rounded(100 * mean)}%, standard deviation ${rounded(100 * deviation)}%`;
   // `toJSON` returns null for an out-of-range date, which the statistics in a model file could contain.

@@ -1,11 +1,12 @@
 import { basename, dirname, extname, join, relative } from 'node:path';
-import { MurmurError } from '../../../src/support/errors.ts';
+import type { MurmurError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import { countProgress } from '../../../src/support/progress.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_LOST_SHARE } from '../data-loss.ts';
 import type { FoundFile } from '../discovery/folder-tree.ts';
 import { unsupportedFormatHint } from '../discovery/unsupported-formats.ts';
+import { missingData } from '../read-file.ts';
 import { requireDownloaded } from '../records/open-records.ts';
 import { CARD_NAME, METADATA_NAME } from '../tables/table-files.ts';
 import { sizeOf, TextFile, type TextFiles } from './text-file.ts';
@@ -97,13 +98,9 @@ function entriesOf<Reason extends string>(groups: Record<Reason, TextFile[]>): [
 }
 
 function noText(files: readonly FoundFile[], place: string, field: string): MurmurError {
-  return new MurmurError({
-    code: 'DATA_MISSING',
-    field,
-    path: place,
-    hint: unsupportedFormatHint(files) ?? 'give the path of a text file, or of a folder of uncompressed text files',
-    ...(files.length > 0 && { problem: 'holds no text to train on' }),
-  });
+  const hint =
+    unsupportedFormatHint(files) ?? 'give the path of a text file, or of a folder of uncompressed text files';
+  return missingData(field, place, hint, files.length > 0 ? 'holds no text to train on' : undefined);
 }
 
 async function textsIn(disk: Disk, files: readonly FoundFile[], { lost, noted }: Skipped): Promise<TextFile[]> {

@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from 'node:path';
 import { decodeText } from '../../../src/support/decode-text.ts';
-import { configError, MurmurError } from '../../../src/support/errors.ts';
+import { configError } from '../../../src/support/errors.ts';
 import { formatList } from '../../../src/support/format.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import type { PublishedFile } from '../../../src/system/download.ts';
@@ -9,6 +9,7 @@ import { type DataLoss, requireSmallLosses } from '../data-loss.ts';
 import type { DataFields, DataSource, SourceContext } from '../data-source.ts';
 import type { Dataset } from '../dataset.ts';
 import { withDigest } from '../dataset-digest.ts';
+import { missingData } from '../read-file.ts';
 import type { Reference } from '../reference.ts';
 import { UNKNOWN } from './characters.ts';
 import { type Passage, passagesOf } from './passage.ts';
@@ -150,7 +151,7 @@ async function readTokenizer(path: string, place: string, disk: Disk): Promise<s
   for (const candidate of tokenizerCandidates(path, place)) bytes ??= await disk.read(candidate, MAX_TOKENIZER_BYTES);
   if (bytes === null) {
     const hint = 'use "characters", "bytes" or the path of a tokenizer.json';
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.tokens', path, hint });
+    throw missingData('data.tokens', path, hint);
   }
   try {
     return JSON.stringify(JSON.parse(decodeText(bytes) ?? ''));

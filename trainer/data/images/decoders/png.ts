@@ -62,10 +62,7 @@ function chunksOf(content: Uint8Array): Map<string, Uint8Array[]> {
     const end = at + 8 + view.getUint32(at);
     const name = Buffer.from(content.subarray(at + 4, at + 8)).toString('latin1');
     if (name === 'IEND' || end > content.length) break;
-    const data = content.subarray(at + 8, end);
-    const same = chunks.get(name);
-    if (same === undefined) chunks.set(name, [data]);
-    else same.push(data);
+    chunks.getOrInsert(name, []).push(content.subarray(at + 8, end));
     // Skip the checksum.
     at = end + 4;
   }
