@@ -13,6 +13,7 @@ import { DEFAULT_TRIALS } from '../runner/compare/tuning/tune.ts';
 import type { ProgressOutput } from '../runner/local/progress-output.ts';
 import { configError } from '../src/support/errors.ts';
 import { printable } from '../src/support/printable.ts';
+import { tryOrNull } from '../src/support/try-or-null.ts';
 import { exitStatus } from './exit-status.ts';
 import {
   collect,
@@ -159,9 +160,7 @@ function collectList(text: string, earlier: readonly string[] = []): string[] {
 }
 
 function parseCommand(flag: string, text: string): string[] {
-  try {
-    return split(text);
-  } catch {
-    throw configError(flag, 'has an unclosed quote or escape', 'write it as in a shell');
-  }
+  const words = tryOrNull(() => split(text));
+  if (words !== null) return words;
+  throw configError(flag, 'has an unclosed quote or escape', 'write it as in a shell');
 }

@@ -20,7 +20,7 @@ import {
 } from '../../src/config/swarm-config.ts';
 import { fixedPointUnit, MAX_FIXED_POINT_VALUE, toFixedPoint } from '../../src/sum/fixed-point.ts';
 import { concatenate, type TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { configError, type MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 
 /** A run of a custom learner. Every peer must be given the same definition. */
 export interface SwarmDefinition {
@@ -136,20 +136,17 @@ function layoutOfTensors(
 }
 
 function initialSum(tensors: SwarmDefinition['tensors'], layout: SwarmConfig['layout'], unit: number): Int32Array {
-  if (layout.size === 0) throw invalidTensors('there are no weights to train', 'pass at least one non-empty tensor');
+  if (layout.size === 0)
+    throw configError('tensors', 'there are no weights to train', 'pass at least one non-empty tensor');
   const limit = MAX_FIXED_POINT_VALUE * unit;
   const sum = new Int32Array(layout.size);
   for (const { name, offset } of layout.tensors) {
     const outlier = tensors[name]!.find((value) => !(Math.abs(value) <= limit));
     if (outlier !== undefined) {
       const hint = `weights must be finite and at most ${limit} in magnitude; lower exchange.latticeBits to allow larger ones`;
-      throw invalidTensors(`${name} contains ${outlier}`, hint);
+      throw configError('tensors', `${name} contains ${outlier}`, hint);
     }
     sum.set(toFixedPoint(tensors[name]!, unit), offset);
   }
   return sum;
-}
-
-function invalidTensors(problem: string, hint: string): MurmurError {
-  return configError('tensors', problem, hint);
 }

@@ -1,6 +1,7 @@
 import { lossMessages } from '../../trainer/data/data-loss.ts';
-import { type Dataset, readTargets, type Split, sampleSize } from '../../trainer/data/dataset.ts';
+import { type Dataset, readTargets, sampleSize } from '../../trainer/data/dataset.ts';
 import { describeInput } from '../../trainer/data/images/normalization.ts';
+import { countsOf } from '../../trainer/data/sampling/split-shards.ts';
 import type { ColumnSummary } from '../../trainer/data/tables/column-types.ts';
 import type { TaskName } from '../../trainer/tasks/task.ts';
 import { sampleText, unscaled } from './sample-text.ts';
@@ -57,13 +58,8 @@ export function overviewOf(dataset: Dataset): Overview {
 function classCounts(dataset: Dataset): Overview['classes'] {
   const { train, test, outputShape } = dataset;
   if (train.labels === null || test.labels === null) return null;
-  const count = ({ labels }: Split) => {
-    const counts = new Uint32Array(outputShape[0]!);
-    for (const label of labels!) counts[label]!++;
-    return counts;
-  };
-  const trainCounts = count(train);
-  const testCounts = count(test);
+  const trainCounts = countsOf(train.labels, outputShape[0]!);
+  const testCounts = countsOf(test.labels, outputShape[0]!);
   return Array.from(trainCounts, (count, label) => ({
     name: className(dataset, label),
     train: count,

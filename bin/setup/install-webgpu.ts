@@ -1,6 +1,6 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { WEBGPU_FOLDER, webGpuPackages } from '../../trainer/compute/webgpu/webgpu-backend.ts';
+import { WEBGPU_FOLDER, webGpuPackages } from '../../trainer/compute/webgpu/adapter.ts';
 import type { InstallComponents } from './install-tensorflow.ts';
 import { install, installPackages } from './installation.ts';
 

@@ -48,8 +48,7 @@ export async function cachedRun(context: RunContext, request: RunRequest): Promi
   try {
     const run = await prepareQuietly(request.scenario);
     const key = keyOfRun(run, request.contestant.name);
-    if (!requested.has(key)) requested.set(key, findOrMake(context, request, run, key));
-    return await requested.get(key)!;
+    return await requested.getOrInsertComputed(key, () => findOrMake(context, request, run, key));
   } catch (error) {
     if (!(error instanceof Interrupted)) progress.reportFailure(request.label);
     throw error;

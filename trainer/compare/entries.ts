@@ -67,11 +67,8 @@ export async function openCompared(
     return withEpochsAsSamples({ ...scenario, data }, process.cwd());
   };
   const resolved = new Map<string, Promise<Scenario>>();
-  const resolve = (own: readonly string[]) => {
-    const key = JSON.stringify(own);
-    if (!resolved.has(key)) resolved.set(key, read(own).then(finish));
-    return resolved.get(key)!;
-  };
+  const resolve = (own: readonly string[]) =>
+    resolved.getOrInsertComputed(JSON.stringify(own), () => read(own).then(finish));
   const common = await finish(written);
   const { epochs } = written.limits;
   return { common, samplesPerEpoch: epochs === undefined ? null : common.limits.samples / epochs, set, resolve };

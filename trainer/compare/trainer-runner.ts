@@ -1,12 +1,11 @@
 import { resolveExchange } from '../../peer/strategies/exchange-settings.ts';
 import { allStrategies } from '../../peer/strategies/registry.ts';
 import { ONE_MACHINE, type Runner, type SearchSpace } from '../../runner/compare/comparison.ts';
-import type { ParameterValues } from '../../runner/compare/parameters.ts';
 import type { LoggedTarget } from '../../src/config/metrics.ts';
 import type { Scenario } from '../resolver/define-scenario.ts';
 import { peersCounted } from '../resolver/manifest.ts';
 import { cachedRun, type RunContext } from './cached-run.ts';
-import type { Contestant } from './contestants.ts';
+import type { Entry } from './entries.ts';
 import { roundSteps, type TrainerRun, trainerRunOf } from './trainer-run.ts';
 
 /** The largest ratio of two neighboring lengths in a search. */
@@ -14,11 +13,7 @@ const LENGTH_RATIO = 1.25;
 /** More samples than a run has, so that it evaluates only at its end. */
 const NEVER = 2 ** 36;
 
-export interface TrainerRunnerInit {
-  readonly name: string;
-  readonly contestant: Contestant;
-  readonly scenario: Scenario;
-  scenarioWith(tuned: ParameterValues): Promise<Scenario>;
+export interface TrainerRunnerInit extends Pick<Entry, 'name' | 'contestant' | 'scenario' | 'scenarioWith'> {
   readonly space: SearchSpace;
   /** The parent of the runs' folders. */
   readonly out: string;

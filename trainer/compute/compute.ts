@@ -2,7 +2,7 @@ import type { Tensor } from '@tensorflow/tfjs-core';
 import type { BackendName } from '../../src/config/backends.ts';
 import type { Scores } from '../../src/config/metrics.ts';
 import type { Layout } from '../../src/config/variable-layout.ts';
-import type { Minibatch } from '../data/dataset.ts';
+import type { BatchInputs, Minibatch } from '../data/dataset.ts';
 
 /**
  * Runs forward and backward passes of one model, given a flat vector of `layout.size` float32 parameters. It keeps no
@@ -18,15 +18,11 @@ export interface Compute {
   /** Returns mean scores over any number of samples, processed in chunks. Writes per-sample losses to `losses`. */
   evaluate(parameters: Float32Array, samples: Minibatch, losses?: Float32Array): Promise<Scores>;
   /** Runs inference and returns the concatenated outputs of all samples. */
-  outputs(parameters: Float32Array, samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<Float32Array>;
+  outputs(parameters: Float32Array, samples: BatchInputs): Promise<Float32Array>;
   /** Returns the input activations of the layer that owns the tensor at the given layout index. */
-  layerInputs(
-    tensor: number,
-    parameters: Float32Array,
-    samples: Pick<Minibatch, 'count' | 'inputs'>,
-  ): Promise<LayerInputs>;
+  layerInputs(tensor: number, parameters: Float32Array, samples: BatchInputs): Promise<LayerInputs>;
   /** Computes batch norm statistics from the samples and writes them into `parameters`. */
-  measure(parameters: Float32Array, samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<void>;
+  measure(parameters: Float32Array, samples: BatchInputs): Promise<void>;
   /** Computes gradients without copying them off the device. Omitted if the backend has no device. */
   readonly differentiate?: Differentiate;
   dispose(): void;

@@ -45,7 +45,7 @@ export class Decoder implements Disposable {
     this.#spec = spec;
     this.#context = spec.inputShape[0]!;
     this.#variables = variables;
-    const decodings = decodingsOf(spec);
+    const decodings = spec.nodes.map(({ layer, config, inputShapes }) => decodingOf(layer, config, inputShapes[0]!));
     this.#isCached = !decodings.includes(null);
     this.#stages = stagesOf(
       spec,
@@ -126,12 +126,6 @@ export class Decoder implements Disposable {
     });
     return lastOf(forwardPass({ ...this.#spec, nodes }, tokens, this.#variables, { mode: 'infer', seed: () => 0 }));
   }
-}
-
-function decodingsOf({ nodes, inputShape }: ModelSpec): (Decoding | null)[] {
-  return nodes.map(({ layer, config, inputs }) =>
-    decodingOf(layer, config, nodes[inputs[0]!]?.outputShape ?? inputShape),
-  );
 }
 
 function stagesOf({ nodes }: ModelSpec, decodings: readonly (Decoding | null)[]): Stage[] {

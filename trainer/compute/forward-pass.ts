@@ -1,6 +1,6 @@
 import * as core from '@tensorflow/tfjs-core';
 import { mixedBits } from '../../src/support/random.ts';
-import type { Minibatch } from '../data/dataset.ts';
+import type { BatchInputs } from '../data/dataset.ts';
 import type { LayerCall, Mode } from '../models/layers/layer.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 
@@ -66,7 +66,7 @@ export function variablesOf({ layout }: ModelSpec, parameters: Float32Array): co
 /** Returns the samples in `[from, to)` as a tensor. */
 export function inputsOf(
   { inputShape }: ModelSpec,
-  { count, inputs }: Pick<Minibatch, 'count' | 'inputs'>,
+  { count, inputs }: BatchInputs,
   from: number,
   to: number,
 ): core.Tensor {

@@ -4,8 +4,8 @@ import { seededRandom } from '../../src/support/random.ts';
 import { blocksOfBatch, dropBound, samplesToShow } from '../compression/model/drop-bound.ts';
 import { type ShrinkInit, shrink } from '../compression/model/shrink.ts';
 import type { Compute } from '../compute/compute.ts';
-import type { Dataset, Minibatch } from '../data/dataset.ts';
-import { type EvaluationSamples, evaluationSamples } from '../data/sampling/evaluation-samples.ts';
+import { type Dataset, type Minibatch, sliceBatch } from '../data/dataset.ts';
+import { evaluationSamples } from '../data/sampling/evaluation-samples.ts';
 import { type Container, parametersOf } from '../formats/mur/container.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import { modelSpecOf, type Topology } from '../models/model-spec.ts';
@@ -55,7 +55,8 @@ export async function shrinkContainer(
   const accuracyOf = (parameters: Float32Array) => meritOf(parameters, samples.subset);
   const { layout, multiplyAdds } = modelSpecOf(topology);
   const trained = parametersOf(container);
-  const seen = firstOf(samples.subset, Math.ceil(MAX_ACTIVATIONS / largestLayer(topology)));
+  const fitting = Math.ceil(MAX_ACTIVATIONS / largestLayer(topology));
+  const seen = sliceBatch(samples.subset, 0, Math.min(fitting, samples.subset.count));
   const layerInputs = (slot: TensorSlot) => compute.layerInputs(layout.tensors.indexOf(slot), trained, seen);
   const trialCost = multiplyAdds * samples.subset.count;
   const curvature = { model: compute, samples: samples.subset, layerInputs };
@@ -65,7 +66,7 @@ export async function shrinkContainer(
   };
   const tensors = samples.subset.count < samplesToShow(loss, metric) ? container.tensors : await shrunk();
   const smaller = { ...container, tensors };
-  const rest = otherHalf(samples);
+  const rest = sliceBatch(samples.whole, samples.subset.count, samples.whole.count);
   return {
     container: smaller,
     samples: rest.count,
@@ -79,17 +80,4 @@ export async function shrinkContainer(
 function largestLayer(topology: Topology): number {
   const { nodes, inputShape } = modelSpecOf(topology);
   return Math.max(...[inputShape, ...nodes.map(({ outputShape }) => outputShape)].map(elementCount));
-}
-
-function firstOf({ count, inputs }: Minibatch, most: number): Pick<Minibatch, 'count' | 'inputs'> {
-  const taken = Math.min(most, count);
-  return { count: taken, inputs: inputs.subarray(0, (taken * inputs.length) / count) };
-}
-
-function otherHalf({ whole, subset }: EvaluationSamples): Minibatch {
-  return {
-    count: whole.count - subset.count,
-    inputs: whole.inputs.subarray(subset.inputs.length),
-    targets: whole.targets.subarray(subset.targets.length),
-  };
 }

@@ -1,8 +1,9 @@
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { MurmurError } from '../../src/support/errors.ts';
 import type { Disk } from '../../src/system/disk.ts';
 import { arrays } from '../data/arrays/arrays.ts';
 import { type FileSource, findFiles, findTables } from '../data/discovery/find-files.ts';
 import { imageFormat, SUPPORTED_FORMATS } from '../data/images/image-formats.ts';
+import { missingData, nullOnFailure } from '../data/read-file.ts';
 import { requireWholeTable } from '../data/records/table-folders.ts';
 import { splitsOf } from '../data/tables/table-files.ts';
 import type { Usage } from '../formats/mur/usage.ts';
@@ -77,7 +78,7 @@ async function openImages(
   const files = await tableFilesIn(path, disk);
   if (files !== null) return fromFolder(await fromTable(files), path, files);
   const hint = `the folder contains no ${SUPPORTED_FORMATS} file and no table, so pass an image or a folder of images`;
-  throw new MurmurError({ code: 'DATA_MISSING', field: 'PATH', path, hint });
+  throw missingData('PATH', path, hint);
 }
 
 /** Adds a note on which files of a folder are read. */
@@ -96,7 +97,7 @@ async function contentOf(path: string, disk: Disk): Promise<Content> {
   if (file === null) {
     if ((await disk.list(path, 1)) !== null) return 'folder';
     const hint = 'check that the file or folder exists';
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'PATH', path, hint });
+    throw missingData('PATH', path, hint);
   }
   const head = file.read(0, Math.min(HEAD_BYTES, file.size));
   // Require a zero byte, because a table that starts with the column BMI has the signature of a BMP file.
@@ -122,11 +123,7 @@ async function tableFilesIn(folder: string, disk: Disk): Promise<readonly string
 
 /** Returns the array file with a folder's test samples, or else its training samples. Null if there is none. */
 async function arrayFileIn(folder: string, disk: Disk): Promise<string | null> {
-  try {
-    const { files } = await findFiles(disk, folder, { sources: [arrays as FileSource], others: [], field: 'PATH' });
-    return files.get('test') ?? files.get('train')!;
-  } catch (error) {
-    if (isFailure(error, 'DATA_MISSING')) return null;
-    throw error;
-  }
+  const search = { sources: [arrays as FileSource], others: [], field: 'PATH' };
+  const found = await nullOnFailure(findFiles(disk, folder, search), 'DATA_MISSING');
+  return found && (found.files.get('test') ?? found.files.get('train')!);
 }

@@ -2,7 +2,7 @@ import type { StoredTensor } from '../../src/compression/coded-tensor.ts';
 import type { BackendName } from '../../src/config/backends.ts';
 import type { Scores } from '../../src/config/metrics.ts';
 import { isGpu } from '../compute/compute.ts';
-import type { Minibatch } from '../data/dataset.ts';
+import type { BatchInputs, Minibatch } from '../data/dataset.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import type { Task } from '../tasks/task.ts';
 
@@ -15,7 +15,7 @@ export interface Predictor {
   readonly backend: BackendName;
   readonly spec: ModelSpec;
   /** Returns the concatenated outputs of all samples. */
-  outputs(samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<Float32Array>;
+  outputs(samples: BatchInputs): Promise<Float32Array>;
   /** Returns the task's metrics, summed over all targets. */
   scores(samples: Minibatch, task: Task): Promise<Scores>;
   /** Returns the weights in layout order, which may take a copy of them. */

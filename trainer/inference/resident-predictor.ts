@@ -10,7 +10,7 @@ import { forwardPass, inputsOf } from '../compute/forward-pass.ts';
 import { largestTensorOf } from '../compute/memory-needs.ts';
 import { Recording } from '../compute/recorded-step.ts';
 import { type WasmBackend, written } from '../compute/wasm/wasm-backend.ts';
-import type { Minibatch } from '../data/dataset.ts';
+import type { BatchInputs, Minibatch } from '../data/dataset.ts';
 import { elementCount } from '../models/layers/layer.ts';
 import type { ModelSpec } from '../models/model-spec.ts';
 import type { Task } from '../tasks/task.ts';
@@ -83,7 +83,7 @@ export class ResidentPredictor implements Predictor {
     });
   }
 
-  async outputs(samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<Float32Array> {
+  async outputs(samples: BatchInputs): Promise<Float32Array> {
     if (samples.count === 1 && !this.#weights.some((weights) => weights instanceof Float32Array))
       return onBackend(this.backend, () => this.#singleOutput(samples.inputs));
     const width = elementCount(this.spec.outputShape);
@@ -127,10 +127,7 @@ export class ResidentPredictor implements Predictor {
   }
 
   /** Passes the outputs of the samples in `[from, to)` to `take`, part by part. */
-  #inPasses(
-    samples: Pick<Minibatch, 'count' | 'inputs'>,
-    take: (outputs: Float32Array, from: number, to: number) => void,
-  ): Promise<void> {
+  #inPasses(samples: BatchInputs, take: (outputs: Float32Array, from: number, to: number) => void): Promise<void> {
     const { spec } = this;
     return onBackend(this.backend, () =>
       core.tidy(() => {

@@ -33,14 +33,13 @@ export function sparseWeightsOf(
 ): Map<number, SparseMatrix> {
   const matrices = new Map<number, SparseMatrix>();
   for (const node of spec.nodes) {
-    const inputShape = spec.nodes[node.inputs[0]!]?.outputShape ?? spec.inputShape;
     for (const index of productWeightsOf(node, spec)) {
       const { shape, size } = spec.layout.tensors[index]!;
       const outputs = shape.at(-1)!;
       const tensor = tensors[index]!;
       const weights =
         tensor instanceof Float32Array ? { entries: tensor } : { entries: tensor.codes, codebook: tensor.codebook };
-      const most = maxWeightsOf(node, inputShape, shape, slowdown);
+      const most = maxWeightsOf(node, shape, slowdown);
       const matrix = most < 0 ? null : sparseMatrixOf({ inputs: size / outputs, outputs, ...weights }, most);
       if (matrix !== null) matrices.set(index, matrix);
     }
@@ -59,8 +58,7 @@ function productWeightsOf({ className, config, variables }: ModelNode, { layout 
 
 /** Returns the number of weights up to which the sparse product is faster. It is negative if it never is. */
 function maxWeightsOf(
-  { config, outputShape }: ModelNode,
-  inputShape: readonly number[],
+  { config, inputShapes, outputShape }: ModelNode,
   shape: readonly number[],
   slowdown: number,
 ): number {
@@ -69,7 +67,7 @@ function maxWeightsOf(
   const isConvolution = shape.length > 2;
   const positions = elementCount(outputShape.slice(0, -1));
   // A separable convolution passes on its depthwise outputs, which may outnumber its inputs.
-  const imageEntries = Math.max(elementCount(inputShape), positions * shape.at(-2)!) + positions * outputs;
+  const imageEntries = Math.max(elementCount(inputShapes[0]!), positions * shape.at(-2)!) + positions * outputs;
   if ((isConvolution ? imageEntries : inputs + outputs) > MAX_IMAGE_ENTRIES) return -1;
   const pixels = elementCount(shape.slice(0, -2));
   const gain = String(config['strides']) === '1,1' ? (WINOGRAD_GAINS[String(shape.slice(0, -2))] ?? 1) : 1;

@@ -3,17 +3,15 @@ import { clipFactorFor, LocalSteps, type LocalStepsComponents, type LocalStepsIn
 
 /** Runs the steps of the default exchange on a device. Only the loss and the gradient's norm are read back. */
 export class DeviceModelSteps extends LocalSteps {
-  readonly #parts: LocalStepsComponents;
   readonly #model: DeviceModel;
 
   constructor(components: LocalStepsComponents, model: DeviceModel) {
     super(components);
-    this.#parts = components;
     this.#model = model;
   }
 
   override async run({ localSteps, rate, share, l1, clipNorm }: LocalStepsInit): Promise<number> {
-    const { minibatches, local, limit, compressor } = this.#parts;
+    const { minibatches, local, limit, compressor } = this.components;
     await this.#model.setCompression(compressor.stepCompression());
     let total = 0;
     for (let step = 0; step < localSteps; step++) {

@@ -34,12 +34,12 @@ const NORMALIZING_CLIP = 0.5;
 
 /** The training loop of one round: draws a minibatch, computes the gradient and steps the optimizer, several times. */
 export class LocalSteps {
-  readonly #components: LocalStepsComponents;
+  protected readonly components: LocalStepsComponents;
   readonly #gradient: Float32Array;
   protected readonly clip = new MovingAverage(CLIP_SMOOTHING);
 
   constructor(components: LocalStepsComponents) {
-    this.#components = components;
+    this.components = components;
     this.#gradient = new Float32Array(components.local.layout.size);
   }
 
@@ -50,7 +50,7 @@ export class LocalSteps {
 
   /** Runs the local steps and returns their mean loss. Overwrites `weights`, which serves as scratch space. */
   async run({ localSteps, rate, share, l1, clipNorm }: LocalStepsInit, weights: Float32Array): Promise<number> {
-    const { model, minibatches, compressor, optimizer, local, limit } = this.#components;
+    const { model, minibatches, compressor, optimizer, local, limit } = this.components;
     const gradient = this.#gradient;
     const learning = compressor.trainable();
     let loss = 0;
@@ -74,7 +74,7 @@ export class LocalSteps {
 
   /** Writes the training weights to `into`: the local weights, pruned and quantized if enabled. */
   writeWeights(into: Float32Array): void {
-    const { local, compressor } = this.#components;
+    const { local, compressor } = this.components;
     compressor.compress(local.values, into);
   }
 }

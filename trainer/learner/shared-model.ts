@@ -8,7 +8,7 @@ import {
 } from '../../src/config/variable-layout.ts';
 import type { Compute, LayerInputs } from '../compute/compute.ts';
 import { DeviceModel } from '../compute/device/device-model.ts';
-import type { Minibatch } from '../data/dataset.ts';
+import type { BatchInputs, Minibatch } from '../data/dataset.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Optimizer } from '../optimizers/optimizer.ts';
 import { optimizerOf } from '../optimizers/optimizers.ts';
@@ -23,7 +23,7 @@ export interface SharedModelInit {
   readonly start: Int32Array;
   readonly unit: number;
   /** Returns the samples for batch norm statistics. With shared data, they are the same on all peers. */
-  readonly samples: () => Pick<Minibatch, 'count' | 'inputs'>;
+  readonly samples: () => BatchInputs;
 }
 
 /**
@@ -38,8 +38,8 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
   readonly start: Int32Array;
   readonly #compute: Compute;
   readonly #samples: SharedModelInit['samples'];
-  #measuredOn: Pick<Minibatch, 'count' | 'inputs'> | null = null;
-  #calibration: Pick<Minibatch, 'count' | 'inputs'> | null = null;
+  #measuredOn: BatchInputs | null = null;
+  #calibration: BatchInputs | null = null;
   /** All tensors, including those that are not trainable, as of the last call. */
   readonly #all: Float32Array;
   readonly #gradient: Float32Array;
@@ -136,10 +136,7 @@ export class SharedModel implements Pick<Compute, 'layout' | 'gradient' | 'evalu
 }
 
 /** Returns up to `CALIBRATION_SAMPLES` evenly spaced samples. */
-function calibrationSubset({
-  count,
-  inputs,
-}: Pick<Minibatch, 'count' | 'inputs'>): Pick<Minibatch, 'count' | 'inputs'> {
+function calibrationSubset({ count, inputs }: BatchInputs): BatchInputs {
   const size = inputs.length / count;
   const taken = Math.min(CALIBRATION_SAMPLES, count);
   const some = new Float32Array(taken * size);

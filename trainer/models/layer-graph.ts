@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { invalidSetting } from './layers/layer.ts';
 
 /** Maximum number of layers, which bounds the cost of parsing an untrusted topology. ResNet-152 has about 500. */
 export const MAX_LAYERS = 1024;
@@ -79,7 +80,7 @@ function topologicalSort(layers: readonly WiredLayer[], output: string): GraphLa
     const known = indices.get(at);
     if (known !== undefined) return known;
     const layer = byName.get(at);
-    if (!layer || open.has(at)) throw invalidGraph(`layer ${at} is missing or part of a cycle`);
+    if (!layer || open.has(at)) throw invalidSetting('config.layers', `layer ${at} is missing or part of a cycle`);
     open.add(at);
     const inputs = (layer.inbound_nodes[0] ?? []).map(([from]) => visit(from));
     const index = graph.push({ className: layer.class_name, config: layer.config, inputs }) - 1;
@@ -88,12 +89,8 @@ function topologicalSort(layers: readonly WiredLayer[], output: string): GraphLa
   };
   visit(output);
   const lost = layers.find((layer) => !indices.has(layer.name));
-  if (lost) throw invalidGraph(`${lost.name} is not on a path from the input to the output`);
+  if (lost) throw invalidSetting('config.layers', `${lost.name} is not on a path from the input to the output`);
   if (graph.filter(({ inputs }) => inputs.length === 0).length > 1)
-    throw invalidGraph('the model has more than one input');
+    throw invalidSetting('config.layers', 'the model has more than one input');
   return graph;
-}
-
-function invalidGraph(message: string): z.ZodError {
-  return new z.ZodError([{ code: 'custom', path: ['config', 'layers'], message, input: undefined }]);
 }

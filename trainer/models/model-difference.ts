@@ -41,7 +41,7 @@ export function modelDifference(
   return null;
 }
 
-function stagesOf({ nodes, inputShape }: ModelSpec): Stage[] {
+function stagesOf({ nodes }: ModelSpec): Stage[] {
   const stages: Stage[] = [{ name: 'the input', className: 'InputLayer', settings: new Map() }];
   /** For each node, the index of the stage that its output belongs to. */
   const places: number[] = [];
@@ -56,8 +56,7 @@ function stagesOf({ nodes, inputShape }: ModelSpec): Stage[] {
       places.push(placeOf(inputs[0]!));
     } else {
       const from = inputs.map((at) => stages[placeOf(at)]!.name);
-      const given = inputs.map((at) => (at === -1 ? inputShape : nodes[at]!.outputShape).join('x')).join(' and ');
-      places.push(stages.push(stageOf(node, given, isPlain ? null : from)) - 1);
+      places.push(stages.push(stageOf(node, isPlain ? null : from)) - 1);
     }
     activate(stages[places.at(-1)!]!, layer.activation ? layer.activation(node.config) : node.config['activation']);
   }
@@ -67,9 +66,10 @@ function stagesOf({ nodes, inputShape }: ModelSpec): Stage[] {
   return stages;
 }
 
-function stageOf({ name, className, config }: ModelNode, input: string, from: readonly string[] | null): Stage {
+function stageOf({ name, className, config, inputShapes }: ModelNode, from: readonly string[] | null): Stage {
   const settings = Object.entries(config).filter(([key]) => key !== 'activation' && !TRAINING_SETTINGS.includes(key));
   const described = settings.map(([key, value]) => [key, formatSetting(value)] as const);
+  const input = inputShapes.map((shape) => shape.join('x')).join(' and ');
   const inputs = from === null ? [] : [['inputs from', from.join(' and ')] as const];
   return { name, className, settings: new Map([...described, ['input', input], ...inputs]) };
 }

@@ -39,6 +39,7 @@ export interface ModelNode {
   readonly config: LayerSpec['config'];
   /** Indices into `ModelSpec.nodes`, or -1 for the model's input. */
   readonly inputs: readonly number[];
+  readonly inputShapes: readonly (readonly number[])[];
   readonly outputShape: readonly number[];
   /** Indices into the layout's tensors. */
   readonly variables: readonly number[];
@@ -147,6 +148,7 @@ export function specifyGraph(graph: readonly GraphLayer[]): ModelSpec {
       layer,
       config: tiedNode ? { ...spec.config, tied_to: tiedNode.name } : spec.config,
       inputs,
+      inputShapes: shapes,
       outputShape: spec.outputShape,
       variables: tiedNode ? [tiedNode.variables[0]!] : own,
       needsInputGradient: inputs.some((at) => at >= 0 && learnsUpTo(nodes[at]!, variables)),

@@ -75,20 +75,11 @@ export const structures = new Map<string, Replace>([
   ['crelu', crelu],
 ]);
 
-/** Returns the last dimension of a layer's first input. */
-function inputWidth(
-  { inputs: [first] }: ModelNode,
-  nodes: readonly ModelNode[],
-  inputShape: readonly number[],
-): number {
-  return (nodes[first!]?.outputShape ?? inputShape).at(-1)!;
-}
-
 /** Applies the named structure to a model. Throws CONFIG_INVALID if the name is unknown or no layer would change. */
 export function restructured(topology: Topology, name: string): Topology {
   const replace = lookUpRegistered(structures, name, 'structure');
   const { nodes, inputShape } = modelSpecOf(topology);
-  if (nodes.every((node) => replace(node, inputWidth(node, nodes, inputShape)) === null)) {
+  if (nodes.every((node) => replace(node, node.inputShapes[0]!.at(-1)!) === null)) {
     const problem = `${name} does not apply to any layer of this model`;
     const hint = 'remove the structure field or choose another structure';
     throw configError('structure', problem, hint);
@@ -100,7 +91,7 @@ export function restructured(topology: Topology, name: string): Topology {
   const places: number[] = [];
   for (const node of nodes) {
     let inputs = node.inputs.map((at) => (at === -1 ? 0 : places[at]!));
-    for (const { className, config } of replace(node, inputWidth(node, nodes, inputShape)) ?? [node]) {
+    for (const { className, config } of replace(node, node.inputShapes[0]!.at(-1)!) ?? [node]) {
       inputs = [layers.push({ className, config: { ...config, name: node.name }, inputs }) - 1];
     }
     places.push(inputs[0]!);

@@ -21,14 +21,13 @@ const digits: DataShapes = { sampleShape: [28, 28], outputShape: [10] };
 const photographs: DataShapes = { sampleShape: [32, 32, 3], outputShape: [10] };
 const characters: DataShapes = { sampleShape: [64], outputShape: [64, 65] };
 
-const zoo: ReadonlyMap<string, ZooModel> = new Map([
-  /** LeCun et al., Proceedings of the IEEE 1998, section III. Also used in the Deep Compression paper. */
-  ['lenet-300-100', chain(digits, (classes) => [[784], dense(300, 'relu'), dense(100, 'relu'), dense(classes)])],
-  ['mlp-100', chain(digits, (classes) => [[784], dense(100, 'relu'), dense(classes)])],
-  /** For table rows or other small samples. */
-  [
-    'mlp-64',
-    {
+const zoo = new Map(
+  Object.entries<ZooModel>({
+    /** LeCun et al., Proceedings of the IEEE 1998, section III. Also used in the Deep Compression paper. */
+    'lenet-300-100': chain(digits, (classes) => [[784], dense(300, 'relu'), dense(100, 'relu'), dense(classes)]),
+    'mlp-100': chain(digits, (classes) => [[784], dense(100, 'relu'), dense(classes)]),
+    /** For table rows or other small samples. */
+    'mlp-64': {
       defaultShapes: { sampleShape: [13], outputShape: [3] },
       build: ({ sampleShape, outputShape }) =>
         network(sampleShape, ({ Flatten, Dense }, sample) => {
@@ -36,14 +35,11 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
           return Dense(Dense(row, { units: 64, activation: 'relu' }), { units: outputShape.at(-1)! });
         }),
     },
-  ],
-  /**
-   * For tables: a linear model plus a hidden layer that learns the remainder. Both output layers start near zero, so
-   * training starts from the mean. If there are few rows, weight decay shrinks the model toward a linear one.
-   */
-  [
-    'linear-mlp-64',
-    {
+    /**
+     * For tables: a linear model plus a hidden layer that learns the remainder. Both output layers start near zero, so
+     * training starts from the mean. If there are few rows, weight decay shrinks the model toward a linear one.
+     */
+    'linear-mlp-64': {
       defaultShapes: { sampleShape: [13], outputShape: [3] },
       build: ({ sampleShape, outputShape }) =>
         network(sampleShape, ({ Flatten, Dense, Add }, sample) => {
@@ -58,22 +54,16 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
           return Add([remainder, linear, linear]);
         }),
     },
-  ],
-  /** An MLP on 4 x 4 average-pooled pixels. With 3,850 parameters, it is small enough to simulate 1,000 peers. */
-  [
-    'pooled-mlp-64',
-    chain(digits, (classes) => [
+    /** An MLP on 4 x 4 average-pooled pixels. With 3,850 parameters, it is small enough to simulate 1,000 peers. */
+    'pooled-mlp-64': chain(digits, (classes) => [
       [28, 28, 1],
       layer('AveragePooling2D', { pool_size: 4 }),
       layer('Flatten'),
       dense(64, 'relu'),
       dense(classes),
     ]),
-  ],
-  /** Caffe's LeNet (examples/mnist/lenet.prototxt), also used by Deep Compression. It has only one activation. */
-  [
-    'lenet-5',
-    chain(digits, (classes) => [
+    /** Caffe's LeNet (examples/mnist/lenet.prototxt), also used by Deep Compression. It has only one activation. */
+    'lenet-5': chain(digits, (classes) => [
       [28, 28, 1],
       convolution(20, 5),
       layer('MaxPooling2D'),
@@ -83,36 +73,32 @@ const zoo: ReadonlyMap<string, ZooModel> = new Map([
       dense(500, 'relu'),
       dense(classes),
     ]),
-  ],
-  /** 2.8 million multiply-adds and 33,834 parameters. */
-  ['cifar10-cnn', chain(photographs, (classes) => [[32, 32, 3], ...threeConvolutions(), dense(classes)])],
-  /** `cifar10-cnn` with a hidden dense layer: 10% more multiply-adds and 288,554 parameters. */
-  [
-    'cifar10-cnn-256',
-    chain(photographs, (classes) => [[32, 32, 3], ...threeConvolutions(), dense(256, 'relu'), dense(classes)]),
-  ],
-  /** 78,714 parameters and 12 million multiply-adds. Useful for trying out settings. */
-  ['resnet-8', residual(1)],
-  /** 0.27 million parameters and 41 million multiply-adds. The smallest model in the ResNet paper. */
-  ['resnet-20', residual(3)],
-  /** 0.8 million parameters and 60 million multiply-adds, in larger matrix products. */
-  [
-    'resnet-8-wide',
-    {
+    /** 2.8 million multiply-adds and 33,834 parameters. */
+    'cifar10-cnn': chain(photographs, (classes) => [[32, 32, 3], ...threeConvolutions(), dense(classes)]),
+    /** `cifar10-cnn` with a hidden dense layer: 10% more multiply-adds and 288,554 parameters. */
+    'cifar10-cnn-256': chain(photographs, (classes) => [
+      [32, 32, 3],
+      ...threeConvolutions(),
+      dense(256, 'relu'),
+      dense(classes),
+    ]),
+    /** 78,714 parameters and 12 million multiply-adds. Useful for trying out settings. */
+    'resnet-8': residual(1),
+    /** 0.27 million parameters and 41 million multiply-adds. The smallest model in the ResNet paper. */
+    'resnet-20': residual(3),
+    /** 0.8 million parameters and 60 million multiply-adds, in larger matrix products. */
+    'resnet-8-wide': {
       defaultShapes: photographs,
       build: ({ sampleShape, outputShape }) => wideResidualNetwork(imageShape(sampleShape), outputShape.at(-1)!),
     },
-  ],
-  /** nanoGPT's CPU configuration, with 0.8 million parameters. */
-  [
-    'gpt-char',
-    {
+    /** nanoGPT's CPU configuration, with 0.8 million parameters. */
+    'gpt-char': {
       defaultShapes: characters,
       build: ({ sampleShape, outputShape }) =>
         transformer({ vocabulary: outputShape.at(-1)!, context: sampleShape[0]!, width: 128, heads: 4, blocks: 4 }),
     },
-  ],
-]);
+  }),
+);
 
 export const zooNames: readonly string[] = [...zoo.keys()];
 

@@ -31,54 +31,41 @@ const summedGradients: NonNullable<OptimizerKind['longestStep']> = ({ clipNorm, 
 const forTransformers = { weightDecay: 0.1, warmup: 0.05, clipNorm: 1 };
 
 /** All optimizers, keyed by their `training.optimizer` name. */
-export const optimizers = new Map<string, OptimizerKind>([
-  [
-    DEFAULT_OPTIMIZER,
-    {
+export const optimizers = new Map(
+  Object.entries<OptimizerKind>({
+    [DEFAULT_OPTIMIZER]: {
       create: (...given) => new Sgd(...given),
       onDevice: deviceSgd(false),
       longestStep: summedGradients,
       defaults: { learningRate: 0.1 },
     },
-  ],
-  [
-    'nesterov',
-    {
+    nesterov: {
       create: (...given) => new Nesterov(...given),
       onDevice: deviceSgd(true),
       longestStep: summedGradients,
       defaults: { learningRate: 0.1 },
     },
-  ],
-  [
     // The defaults of TensorFlow.js and PyTorch. Without weight decay, it is the same as AdamW.
-    'adam',
-    {
+    adam: {
       create: (...given) => new AdamW(...given),
       onDevice: deviceAdam(false),
       isNormalized: true,
       defaults: { learningRate: 0.001, beta2: 0.999 },
     },
-  ],
-  [
-    'adamw',
-    {
+    adamw: {
       create: (...given) => new AdamW(...given),
       onDevice: deviceAdam(false),
       isNormalized: true,
       defaults: { learningRate: 0.003, ...forTransformers },
     },
-  ],
-  [
-    'muon',
-    {
+    muon: {
       create: (...given) => new Muon(...given),
       onDevice: deviceAdam(true),
       isNormalized: true,
       defaults: { learningRate: 0.01, ...forTransformers },
     },
-  ],
-]);
+  }),
+);
 
 /** Looks up `training.optimizer`. Throws CONFIG_INVALID if the name is unknown. */
 export function optimizerOf({ optimizer }: { readonly optimizer?: string | undefined }): OptimizerKind {

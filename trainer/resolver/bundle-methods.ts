@@ -76,9 +76,7 @@ function methodsOf({ exchange, compression }: Manifest): DefinedMethod[] {
 
 function bundleOf(methods: readonly DefinedMethod[]): Promise<string> {
   const modules = [...new Set(methods.map(({ module }) => module))];
-  const key = modules.join('\n');
-  if (!bundles.has(key)) bundles.set(key, bundle(modules.map(pathOf)));
-  return bundles.get(key)!;
+  return bundles.getOrInsertComputed(modules.join('\n'), () => bundle(modules.map(pathOf)));
 }
 
 function pathOf(module: string): string {

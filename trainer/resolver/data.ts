@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
-import { configError, MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { formatList, formatQuantity } from '../../src/support/format.ts';
 import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
@@ -10,6 +10,7 @@ import { dataSourceOf } from '../data/data-sources.ts';
 import type { Dataset } from '../data/dataset.ts';
 import { isSystemName } from '../data/discovery/system-files.ts';
 import { isDownloaded, loadDataset } from '../data/load.ts';
+import { missingData } from '../data/read-file.ts';
 import { fillDataCache } from '../machine/data-cache.ts';
 import { whileOpening } from '../machine/large-data.ts';
 import type { Manifest } from '../manifest.ts';
@@ -52,7 +53,7 @@ export async function resolveDataPaths(scenario: Scenario, workingFolder: string
   for (const path of paths) {
     if (existsSync(path)) continue;
     const hint = 'check the path, or set it to null to download a built-in data set';
-    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
+    throw missingData('data.path', path, hint);
   }
   return withShared({ ...data, path: paths[0]!, ...(Array.isArray(given) && { paths }) });
 }
@@ -78,13 +79,9 @@ export async function privateDataFolders({ data, peers }: { data: DataSpec; peer
   if (data.shards !== 'own') return null;
   const sites = await sitesOf(data, peers);
   if (data.paths !== undefined || sites.length === peers) return sites;
-  throw new MurmurError({
-    code: 'DATA_MISSING',
-    field: 'data.path',
-    path: data.path!,
-    problem: `has ${sites.length} sites for ${formatQuantity(peers, 'peer')}, so ${formatList(sites.slice(peers))} would not be read`,
-    hint: `use ${sites.length} peers, or set data.path to a list of the sites to use`,
-  });
+  const problem = `has ${sites.length} sites for ${formatQuantity(peers, 'peer')}, so ${formatList(sites.slice(peers))} would not be read`;
+  const hint = `use ${sites.length} peers, or set data.path to a list of the sites to use`;
+  throw missingData('data.path', data.path!, hint, problem);
 }
 
 /** Returns the paths of all sites' private data. Throws DATA_MISSING if there are fewer folders than peers. */
@@ -103,7 +100,7 @@ async function sitesOf({ path, paths, testPath }: DataSpec, peers: number): Prom
     .sort();
   if (folders.length >= peers) return folders;
   const hint = `create one subfolder of private data for each of the ${peers} peers (found ${folders.length})`;
-  throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
+  throw missingData('data.path', path, hint);
 }
 
 /** Opens the data set from its path, or from the user's cache. */

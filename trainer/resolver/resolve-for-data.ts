@@ -1,5 +1,5 @@
-import { isFailure } from '../../src/support/errors.ts';
 import { type Dataset, sampleSize } from '../data/dataset.ts';
+import { nullOnFailure } from '../data/read-file.ts';
 import { modelSpecOf } from '../models/model-spec.ts';
 import { dataSpecOf, openAt, openScenarioData, privateDataFolders } from './data.ts';
 import { withSavedModel } from './data-defaults.ts';
@@ -153,13 +153,7 @@ function inputVariance(dataset: Dataset): number {
 async function fitsStart(scenario: Scenario, workingFolder: string): Promise<boolean> {
   if (scenario.start === null) return true;
   const { startFileOf } = await import('./start.ts');
-  try {
-    await startFileOf(scenario, workingFolder, () => {});
-    return true;
-  } catch (error) {
-    if (isFailure(error)) return false;
-    throw error;
-  }
+  return (await nullOnFailure(startFileOf(scenario, workingFolder, () => {}))) !== null;
 }
 
 function definedFields(section: object = {}): object {

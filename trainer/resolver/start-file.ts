@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { configError, type MurmurError } from '../../src/support/errors.ts';
+import { configError } from '../../src/support/errors.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { refuseHuggingFaceModel } from '../formats/interchange/hugging-face.ts';
 import { conversionHint, HEAD_BYTES } from '../formats/interchange/model-formats.ts';
@@ -19,25 +19,21 @@ export async function findStartFile(start: string, workingFolder: string): Promi
 async function fileAt(start: string, workingFolder: string): Promise<string> {
   const path = resolve(workingFolder, start);
   const found = await stat(path).catch(() => null);
-  if (found === null) throw unusableStart(`${path} does not exist`, KNOWN_HINT);
+  if (found === null) throw configError('start', `${path} does not exist`, KNOWN_HINT);
   if (!found.isDirectory()) return path;
   const has = (name: string) => existsSync(join(path, name));
   if (has('model.json')) return join(path, 'model.json');
   if (has('identity.key')) return join(path, 'checkpoint');
   if (has('model.safetensors')) return join(path, 'model.safetensors');
   if (has('saved_model.pb'))
-    throw unusableStart(`${start} is a SavedModel`, conversionHint(start, 'keras_saved_model'));
-  throw unusableStart(`${start} is a folder without a model.json`, KNOWN_HINT);
+    throw configError('start', `${start} is a SavedModel`, conversionHint(start, 'keras_saved_model'));
+  throw configError('start', `${start} is a folder without a model.json`, KNOWN_HINT);
 }
 
 async function headOf(path: string): Promise<Uint8Array> {
   await using file = await open(path).catch((error: NodeJS.ErrnoException) => {
-    throw unusableStart(`${path} cannot be read (${error.code})`, KNOWN_HINT);
+    throw configError('start', `${path} cannot be read (${error.code})`, KNOWN_HINT);
   });
   const { buffer, bytesRead } = await file.read(new Uint8Array(HEAD_BYTES), 0, HEAD_BYTES, 0);
   return buffer.subarray(0, bytesRead);
-}
-
-export function unusableStart(problem: string, hint: string): MurmurError {
-  return configError('start', problem, hint);
 }

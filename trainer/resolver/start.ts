@@ -1,6 +1,7 @@
 import type { LayersModel } from '@tensorflow/tfjs-layers';
 import { isCheckpoint } from '../../peer/checkpoint/checkpoint-format.ts';
 import { formatFingerprint, zeroFingerprint } from '../../src/sum/fingerprint.ts';
+import { configError } from '../../src/support/errors.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { nodeDisk } from '../../src/system/disk.ts';
 import { modelFormatOf } from '../formats/interchange/model-formats.ts';
@@ -21,7 +22,7 @@ import { openScenarioData, shapesOfData } from './data.ts';
 import type { Scenario } from './define-scenario.ts';
 import { buildModel, modelFile, resolveModel, withLogits } from './model.ts';
 import { type SavedModel, savedModelOf } from './saved-model.ts';
-import { findStartFile, unusableStart } from './start-file.ts';
+import { findStartFile } from './start-file.ts';
 
 /**
  * Encodes a run's initial weights as a `.mur` file, or returns null for random initialization. Relative paths are
@@ -84,7 +85,7 @@ async function containerIn(start: string, workingFolder: string, run: Omit<Initi
   }
   const format = modelFormatOf(start, head, wanted.layout);
   if (format === 'mur') return openContainer(path);
-  if (typeof format !== 'string') throw unusableStart(`${start} ${format.problem}`, format.hint);
+  if (typeof format !== 'string') throw configError('start', `${start} ${format.problem}`, format.hint);
   const model = await (format === 'safetensors' ? readSafetensors(nodeDisk, path, wanted) : readJson(path));
   return { ...containerOf(name, model), remarks: model.remarks };
 }
@@ -121,7 +122,7 @@ async function ownWeights(scenario: Scenario, workingFolder: string, model: Mani
   if (built === null || !('getWeights' in built)) {
     const name = typeof source === 'string' ? source : model.name;
     const hint = 'set model to a tf.LayersModel, or set start to a file';
-    throw unusableStart(`the model ${name} has no weights to start from`, hint);
+    throw configError('start', `the model ${name} has no weights to start from`, hint);
   }
   return containerOf(model.name, weightsByName(built));
 }

@@ -87,7 +87,7 @@ export async function preparePeers(manifestFile: string, given: PeerSettings): P
 export async function prepareRun(planned: Manifest, key: Uint8Array, given: PeerSettings): Promise<PreparedPeers> {
   const placed = withLauncherDefaults(given, planned);
   const settings = { ...placed, ...(await claimJobPort(placed)) };
-  const states = stateFoldersOf({ state: settings.state ?? null, shards: settings.shards ?? [null] });
+  const states = stateFoldersOf(settings.state ?? null, settings.shards ?? [null]);
   const manifest = await withStoredValidation(withLocalOverrides(planned, settings), states);
   if (settings.checkpointSeconds !== undefined && settings.state === undefined) {
     throw configError('--checkpoint-seconds', 'checkpoints need a folder', 'also pass --state');

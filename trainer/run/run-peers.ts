@@ -83,6 +83,7 @@ export async function runPeers(options: PeersOptions): Promise<void> {
   if (options.replicas !== null) await prepareModelFolder(options.replicas);
   const folders = { cacheFolder: dataCacheFolder(), tensorflowFolder: tensorflowFolder() };
   const { manifest, isDataPlanned } = options;
+  const stateFolders = stateFoldersOf(options.state, options.shards);
   const peers = options.shards.length;
   const count = Math.min(peers, options.threads);
   const kernelThreads = Math.floor(options.threads / count);
@@ -98,7 +99,7 @@ export async function runPeers(options: PeersOptions): Promise<void> {
     isShared: peers > 1,
     kernelThreads,
     ...folders,
-    stateFolder: stateFoldersOf(options)[0],
+    stateFolder: stateFolders[0],
   };
   const threads = new LearnerThreads(init, count, (warning) =>
     emit({ atMs: systemClock.nowMs(), peer: first!, type: 'warning', ...warning }),
@@ -106,7 +107,7 @@ export async function runPeers(options: PeersOptions): Promise<void> {
   void whileOpening(manifest.data, () => threads.load());
   const states: StateFolder[] = [];
   try {
-    for (const folder of stateFoldersOf(options)) {
+    for (const folder of stateFolders) {
       states.push(await StateFolder.open(nodeDisk, folder));
       await prepareState(states.at(-1)!, manifest);
     }

@@ -8,35 +8,34 @@ import type { TargetMismatch, Task, TaskKind, TaskSettings } from './task.ts';
 export const classification: TaskKind = {
   settings: ['labelSmoothing', 'classWeights'],
 
-  create(settings): Task {
-    return withBinaryLogit({
+  create: (settings) =>
+    withBinaryLogit({
       name: 'classification',
       metrics: ['accuracy', 'loss', 'error'],
-      loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
-      lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
-      scores: scoreClasses,
-      scoresOn: scoreClassesOn,
-      checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'class'),
-    });
-  },
+      ...crossEntropy(settings, 'class'),
+    }),
 };
 
 /** Next-token prediction (language modeling). The model outputs logits over the vocabulary at every position. */
 export const nextToken: TaskKind = {
   settings: ['labelSmoothing'],
 
-  create(settings): Task {
-    return {
-      name: 'next-token',
-      metrics: ['loss', 'accuracy', 'error'],
-      loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
-      lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
-      scores: scoreClasses,
-      scoresOn: scoreClassesOn,
-      checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, 'token'),
-    };
-  },
+  create: (settings) => ({
+    name: 'next-token',
+    metrics: ['loss', 'accuracy', 'error'],
+    ...crossEntropy(settings, 'token'),
+  }),
 };
+
+function crossEntropy(settings: TaskSettings, targetName: string): Omit<Required<Task>, 'name' | 'metrics'> {
+  return {
+    loss: (logits, targets, gradient) => softmaxCrossEntropy(logits, targets, settings, gradient),
+    lossOn: (core, logits, targets) => crossEntropyOn(core, logits, targets, settings),
+    scores: scoreClasses,
+    scoresOn: scoreClassesOn,
+    checkTargets: (targets, outputs) => findInvalidClass(targets, outputs, targetName),
+  };
+}
 
 /** Describes the first target that is not a valid class index, or returns null if all are valid. */
 function findInvalidClass(targets: Float32Array, outputs: number, name: string): TargetMismatch | null {

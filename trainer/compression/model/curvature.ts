@@ -1,7 +1,7 @@
 import type { TensorSlot } from '../../../src/config/variable-layout.ts';
 import { countProgress } from '../../../src/support/progress.ts';
 import type { Compute } from '../../compute/compute.ts';
-import type { Minibatch } from '../../data/dataset.ts';
+import { type Minibatch, sliceBatch } from '../../data/dataset.ts';
 import type { GetLayerInputs } from '../pruners/pruner.ts';
 import { CompensatedRounding } from '../quantizers/compensated-rounding.ts';
 import { SecondMoments } from '../quantizers/second-moments.ts';
@@ -61,14 +61,8 @@ function takesLayerInputs({ name, shape }: TensorSlot): boolean {
   return shape.length === 2 && /\/(qkv_)?kernel$/.test(name);
 }
 
-function minibatchesOf({ count: all, inputs, targets }: Minibatch): Minibatch[] {
-  const length = Math.min(BATCHES, all);
-  const count = Math.min(MAX_BATCH_SIZE, Math.floor(all / length));
-  return Array.from({ length }, (_, batch) => {
-    const partOf = (values: Float32Array) => {
-      const size = (count * values.length) / all;
-      return values.subarray(batch * size, (batch + 1) * size);
-    };
-    return { count, inputs: partOf(inputs), targets: partOf(targets) };
-  });
+function minibatchesOf(samples: Minibatch): Minibatch[] {
+  const length = Math.min(BATCHES, samples.count);
+  const count = Math.min(MAX_BATCH_SIZE, Math.floor(samples.count / length));
+  return Array.from({ length }, (_, batch) => sliceBatch(samples, batch * count, (batch + 1) * count));
 }

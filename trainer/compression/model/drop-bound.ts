@@ -1,5 +1,5 @@
 import type { MetricName } from '../../../src/config/metrics.ts';
-import type { Dataset, Minibatch, Split } from '../../data/dataset.ts';
+import { type Dataset, type Minibatch, type Split, sliceBatch } from '../../data/dataset.ts';
 import { samplesAt } from '../../data/sampling/evaluation-samples.ts';
 
 /** The standard error comes from the differences between this many blocks of samples. */
@@ -53,13 +53,8 @@ export async function dropBound(
   };
 }
 
-export function blocksOfBatch({ count, inputs, targets }: Minibatch): BlockedSamples {
-  const read = (from: number, to: number) => {
-    const rowsOf = (values: Float32Array) =>
-      values.subarray((from * values.length) / count, (to * values.length) / count);
-    return { count: to - from, inputs: rowsOf(inputs), targets: rowsOf(targets) };
-  };
-  return { count, read };
+export function blocksOfBatch(batch: Minibatch): BlockedSamples {
+  return { count: batch.count, read: (from, to) => sliceBatch(batch, from, to) };
 }
 
 export function blocksOfSplit(dataset: Dataset, split: Split): BlockedSamples {

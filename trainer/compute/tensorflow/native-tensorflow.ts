@@ -22,10 +22,14 @@ export function loadNativeTensorFlow(name: NativeBackend, folder: string | null)
   if (onGpu === (name === 'tensorflow-gpu')) return;
   if (onGpu) {
     const hint = `use --backend tensorflow-gpu, or run: ${nativeBuilds[name].setup}`;
-    throw unavailable(name, 'the GPU build of TensorFlow is loaded and is using the GPU', hint);
+    throw backendUnavailable(name, 'the GPU build of TensorFlow is loaded and is using the GPU', hint);
   }
   if (loaded === name) throw new NoGpu(locateBuild(name, null).includes(loadedFile) ? loadedFile : null);
-  throw unavailable(name, `this process has already loaded ${loaded}`, 'use only one TensorFlow backend per process');
+  throw backendUnavailable(
+    name,
+    `this process has already loaded ${loaded}`,
+    'use only one TensorFlow backend per process',
+  );
 }
 
 /** Thrown if the GPU build loads but finds no GPU. */
@@ -50,7 +54,7 @@ function loadBuild(name: NativeBackend, folder: string | null): NativeBackend {
   const problem = requireBuild(name, folder);
   if (problem === null) return name;
   if (name === 'tensorflow' && requireBuild('tensorflow-gpu', folder) === null) return 'tensorflow-gpu';
-  throw unavailable(name, problem, `run: ${nativeBuilds[name].setup}`);
+  throw backendUnavailable(name, problem, `run: ${nativeBuilds[name].setup}`);
 }
 
 /** Loads a build. Returns null on success, or else a description of the problem. */
@@ -69,8 +73,4 @@ function requireBuild(name: NativeBackend, folder: string | null): string | null
     }
   }
   return problem;
-}
-
-function unavailable(backend: NativeBackend, problem: string, hint: string): MurmurError {
-  return backendUnavailable(backend, problem, hint);
 }

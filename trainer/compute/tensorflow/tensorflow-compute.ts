@@ -20,15 +20,14 @@ import { microBatches } from '../micro-batches.ts';
 import '@tensorflow/tfjs-layers';
 import type { MetricName, Scores } from '../../../src/config/metrics.ts';
 import { isMeasured, isTrainable, type Layout } from '../../../src/config/variable-layout.ts';
-import type { MurmurError } from '../../../src/support/errors.ts';
-import type { Minibatch } from '../../data/dataset.ts';
+import type { BatchInputs, Minibatch } from '../../data/dataset.ts';
 import { elementCount } from '../../models/layers/layer.ts';
 import { type ModelSpec, modelSpecOf } from '../../models/model-spec.ts';
 import type { Task } from '../../tasks/task.ts';
 import { taskOf } from '../../tasks/tasks.ts';
 import { type ProbeRequest, selectBackend, type Trial } from '../backend-selection.ts';
 import { chooseBackend, OUT_OF_MEMORY, onBackend } from '../backends.ts';
-import { forwardPass, inputsOf, variablesOf } from '../forward-pass.ts';
+import { type ForwardOptions, forwardPass, inputsOf, variablesOf } from '../forward-pass.ts';
 import { HostGradient } from '../host-gradient.ts';
 import { runTrialStep } from '../trial-step.ts';
 import { NoAdapter, openGpu } from '../webgpu/adapter.ts';
@@ -40,7 +39,7 @@ export const EVALUATION_BATCH_SIZE = 512;
 const MAX_CHUNK_ENTRIES = 2 ** 24;
 
 /** No layer is random outside of training. */
-const NO_SEED = () => 0;
+const INFERENCE = { mode: 'infer', seed: () => 0 } as const;
 
 export interface ComputeInit {
   readonly topology: unknown;
@@ -194,10 +193,8 @@ class TensorFlowCompute implements Compute {
     this.#check(parameters, batch);
     const size = batch.targets.length / batch.count;
     let loss = 0;
-    await this.#inChunks(parameters, batch, (variables, from, to) => {
-      const inputs = inputsOf(this.#spec, batch, from, to);
-      const outputs = forwardPass(this.#spec, inputs, variables, { mode: 'infer', seed: NO_SEED });
-      const mean = keep(this.#task.lossOn(core, outputs, tensor1d(batch.targets.slice(from * size, to * size))));
+    await this.#inChunks(parameters, batch, (forward, from, to) => {
+      const mean = keep(this.#task.lossOn(core, forward(), tensor1d(batch.targets.slice(from * size, to * size))));
       return async () => {
         loss += ((await readAndDispose(mean))[0]! * (to - from)) / batch.count;
       };
@@ -221,7 +218,7 @@ class TensorFlowCompute implements Compute {
     return sums as Scores;
   }
 
-  async outputs(parameters: Float32Array, samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<Float32Array> {
+  async outputs(parameters: Float32Array, samples: BatchInputs): Promise<Float32Array> {
     this.#checkInputs(parameters, samples);
     const size = elementCount(this.#spec.outputShape);
     const all = new Float32Array(samples.count * size);
@@ -229,42 +226,33 @@ class TensorFlowCompute implements Compute {
     return all;
   }
 
-  async layerInputs(
-    tensor: number,
-    parameters: Float32Array,
-    samples: Pick<Minibatch, 'count' | 'inputs'>,
-  ): Promise<LayerInputs> {
+  async layerInputs(tensor: number, parameters: Float32Array, samples: BatchInputs): Promise<LayerInputs> {
     this.#checkInputs(parameters, samples);
-    const { nodes, inputShape } = this.#spec;
+    const { nodes } = this.#spec;
     const at = nodes.findIndex(({ variables }) => variables.includes(tensor));
-    const shape = nodes[nodes[at]!.inputs[0]!]?.outputShape ?? inputShape;
+    const shape = nodes[at]!.inputShapes[0]!;
     const values = new Float32Array(samples.count * elementCount(shape));
-    await this.#inChunks(parameters, samples, (variables, from, to) => {
+    await this.#inChunks(parameters, samples, (forward, from) => {
       let given: Tensor | null = null;
       const onInputs = (place: number, [first]: readonly Tensor[]) => {
         if (place === at) given = keep(core.clone(first!));
       };
-      const run = { mode: 'infer', seed: NO_SEED, onInputs } as const;
-      forwardPass(this.#spec, inputsOf(this.#spec, samples, from, to), variables, run);
+      forward({ onInputs });
       return async () => values.set(await readAndDispose(given!), from * elementCount(shape));
     });
     return { count: samples.count, shape, values };
   }
 
-  async measure(parameters: Float32Array, samples: Pick<Minibatch, 'count' | 'inputs'>): Promise<void> {
+  async measure(parameters: Float32Array, samples: BatchInputs): Promise<void> {
     const statistics = this.layout.tensors.filter(isMeasured);
     if (statistics.length === 0) return;
     this.#checkInputs(parameters, samples);
     for (const { offset, size } of statistics) parameters.fill(0, offset, offset + size);
     // Average the statistics of all chunks, weighted by size. Each chunk acts like a large training batch.
-    await this.#inChunks(parameters, samples, (variables, from, to) => {
+    await this.#inChunks(parameters, samples, (forward, from, to) => {
       const found: { place: number; value: Tensor }[] = [];
       const measured = (place: number, value: Tensor) => found.push({ place, value: keep(value) });
-      forwardPass(this.#spec, inputsOf(this.#spec, samples, from, to), variables, {
-        mode: 'measure',
-        seed: NO_SEED,
-        measured,
-      });
+      forward({ mode: 'measure', measured });
       return async () => {
         for (const { place, value } of found) {
           const { offset } = this.layout.tensors[place]!;
@@ -286,11 +274,8 @@ class TensorFlowCompute implements Compute {
     const { length } = samples.targets;
     const size = length / samples.count;
     let [loss, correct] = [0, 0];
-    await this.#inChunks(parameters, samples, (variables, from, to) => {
-      const outputs = forwardPass(this.#spec, inputsOf(this.#spec, samples, from, to), variables, {
-        mode: 'infer',
-        seed: NO_SEED,
-      });
+    await this.#inChunks(parameters, samples, (forward, from, to) => {
+      const outputs = forward();
       const scores = keep(this.#task.scoresOn!(core, outputs, tensor1d(samples.targets.slice(from * size, to * size))));
       return async () => {
         const values = await readAndDispose(scores);
@@ -306,12 +291,11 @@ class TensorFlowCompute implements Compute {
   /** Runs inference in chunks and passes each chunk's outputs to `take`. */
   async #forward(
     parameters: Float32Array,
-    samples: Pick<Minibatch, 'count' | 'inputs'>,
+    samples: BatchInputs,
     take: (outputs: Float32Array, from: number, to: number) => void,
   ): Promise<void> {
-    await this.#inChunks(parameters, samples, (variables, from, to) => {
-      const inputs = inputsOf(this.#spec, samples, from, to);
-      const outputs = keep(forwardPass(this.#spec, inputs, variables, { mode: 'infer', seed: NO_SEED }));
+    await this.#inChunks(parameters, samples, (forward, from, to) => {
+      const outputs = keep(forward());
       return async () => take(await readAndDispose(outputs), from, to);
     });
   }
@@ -319,18 +303,20 @@ class TensorFlowCompute implements Compute {
   /** Processes samples in chunks that fit in memory. `compute` runs on the backend and returns a read-back function. */
   async #inChunks(
     parameters: Float32Array,
-    { count }: Pick<Minibatch, 'count'>,
-    compute: (variables: readonly Tensor[], from: number, to: number) => () => Promise<void>,
+    samples: BatchInputs,
+    compute: (forward: (options?: Partial<ForwardOptions>) => Tensor, from: number, to: number) => () => Promise<void>,
   ): Promise<void> {
     const variables = await onBackend(this.backend, () => variablesOf(this.#spec, parameters));
     try {
-      for (let from = 0; from < count;) {
-        const to = Math.min(from + this.#chunkSize, count);
+      for (let from = 0; from < samples.count;) {
+        const to = Math.min(from + this.#chunkSize, samples.count);
+        const forward = (options?: Partial<ForwardOptions>) =>
+          forwardPass(this.#spec, inputsOf(this.#spec, samples, from, to), variables, { ...INFERENCE, ...options });
         let read = null as (() => Promise<void>) | null;
         await onBackend(this.backend, () => {
           try {
             tidy(() => {
-              read = compute(variables, from, to);
+              read = compute(forward, from, to);
             });
           } catch (error) {
             if (to - from === 1 || !OUT_OF_MEMORY.test(String(error))) throw error;
@@ -355,18 +341,18 @@ class TensorFlowCompute implements Compute {
     const { count, targets } = batch;
     if (targets.length === 0 || targets.length % count !== 0) this.#checkLength('batch.targets', targets.length, count);
     const misfit = this.#task.checkTargets(batch.targets, batch.count * elementCount(this.#spec.outputShape));
-    if (misfit !== null) throw invalidArgument('batch.targets', misfit.problem, misfit.hint);
+    if (misfit !== null) throw configError('batch.targets', misfit.problem, misfit.hint);
   }
 
-  #checkInputs(parameters: Float32Array, { count, inputs }: Pick<Minibatch, 'count' | 'inputs'>): void {
+  #checkInputs(parameters: Float32Array, { count, inputs }: BatchInputs): void {
     this.#checkLength('parameters', parameters.length, this.layout.size);
-    if (count < 1) throw invalidArgument('batch.count', `is ${count}`, 'pass at least one sample');
+    if (count < 1) throw configError('batch.count', `is ${count}`, 'pass at least one sample');
     this.#checkLength('batch.inputs', inputs.length, count * elementCount(this.#spec.inputShape));
   }
 
   #checkLength(field: string, actual: number, expected: number): void {
     if (actual === expected) return;
-    throw invalidArgument(field, `has ${actual} entries`, `this model expects ${expected}`);
+    throw configError(field, `has ${actual} entries`, `this model expects ${expected}`);
   }
 }
 
@@ -384,8 +370,4 @@ function perSampleLosses(task: Task, outputs: Float32Array, targets: Float32Arra
     const row = (values: Float32Array, length: number) => values.subarray(i * length, (i + 1) * length);
     return task.scores(row(outputs, width), row(targets, size)).loss / size;
   });
-}
-
-function invalidArgument(field: string, problem: string, hint: string): MurmurError {
-  return configError(field, problem, hint);
 }

@@ -13,6 +13,7 @@ import { addressOf, scratchOf, type WasmBackend } from './wasm-backend.ts';
 
 type Shape = [number, number, number, number];
 type ConvInfo = backend_util.Conv2DInfo;
+type Window = Pick<Conv2DAttrs, 'strides' | 'pad' | 'dimRoundingMode' | 'dilations'>;
 
 /** Upper bound on the number of rows or columns that any kernel set processes at once. */
 const TILE = 32;
@@ -44,27 +45,16 @@ export const filterGradient: KernelFunc = (args) => {
   const backend = args.backend as WasmBackend;
   const info = undilated(x.shape, attrs.filterShape, attrs);
   const gradient = backend.makeOutput(attrs.filterShape, 'float32');
+  const tensors = [x, dy, gradient].map((each) => addressOf(each, backend));
+  const { top, left } = info.padInfo;
   if (suitsWinograd(info)) {
-    const tensors = [x, dy, gradient].map((each) => addressOf(each, backend));
-    const { top, left } = info.padInfo;
-    kernels().filterGradientInTiles(
-      ...tensors,
-      ...squareSides(info),
-      top,
-      left,
-      scratchOf(winogradScratchSize(info), backend),
-    );
+    const scratch = scratchOf(winogradScratchSize(info), backend);
+    kernels().filterGradientInTiles(...tensors, ...squareSides(info), top, left, scratch);
     return gradient;
   }
   const places = info.outHeight * info.outWidth;
   const scratch = scratchOf(places * (roundedUp(info.outChannels) + TILE) + paddedSize(info), backend);
-  kernels().filterGradient(
-    ...[x, dy, gradient].map((each) => addressOf(each, backend)),
-    ...sides(info),
-    info.padInfo.top,
-    info.padInfo.left,
-    scratch,
-  );
+  kernels().filterGradient(...tensors, ...sides(info), top, left, scratch);
   return gradient;
 };
 
@@ -108,20 +98,21 @@ export const inputGradient: KernelFunc = (args) => {
   return gradient;
 };
 
-type Sides = Pick<
-  ConvInfo,
-  | 'batchSize'
-  | 'inHeight'
-  | 'inWidth'
-  | 'inChannels'
-  | 'filterHeight'
-  | 'filterWidth'
-  | 'outHeight'
-  | 'outWidth'
-  | 'outChannels'
-  | 'strideHeight'
-  | 'strideWidth'
->;
+const SIDES = [
+  'batchSize',
+  'inHeight',
+  'inWidth',
+  'inChannels',
+  'filterHeight',
+  'filterWidth',
+  'outHeight',
+  'outWidth',
+  'outChannels',
+  'strideHeight',
+  'strideWidth',
+] as const;
+
+type Sides = Pick<ConvInfo, (typeof SIDES)[number]>;
 
 interface ConvolutionParams extends Sides {
   readonly top: number;
@@ -154,19 +145,7 @@ function convolve(
 }
 
 function sides(of: Sides): number[] {
-  return [
-    of.batchSize,
-    of.inHeight,
-    of.inWidth,
-    of.inChannels,
-    of.filterHeight,
-    of.filterWidth,
-    of.outHeight,
-    of.outWidth,
-    of.outChannels,
-    of.strideHeight,
-    of.strideWidth,
-  ];
+  return SIDES.map((name) => of[name]);
 }
 
 /** Height and width of a Winograd output tile. */
@@ -246,17 +225,15 @@ function undilated(
   return convolutionOf(inputShape, filterShape, { ...attrs, dilations: 1 });
 }
 
-function convolutionOf(
-  inputShape: number[],
-  filterShape: number[],
-  { strides, pad, dimRoundingMode, dilations }: Pick<Conv2DAttrs, 'strides' | 'pad' | 'dimRoundingMode' | 'dilations'>,
-): ConvInfo {
+export function convolutionOf(input: number[], filter: number[], window: Window, isDepthwise = false): ConvInfo {
+  const { strides, dilations = 1, pad, dimRoundingMode: rounding } = window;
   return backend_util.computeConv2DInfo(
-    inputShape as Shape,
-    filterShape as Shape,
+    input as Shape,
+    filter as Shape,
     strides,
     dilations,
     pad,
-    dimRoundingMode,
+    rounding,
+    isDepthwise,
   );
 }

@@ -1,16 +1,14 @@
-import {
+import type {
   backend_util,
-  type DepthwiseConv2dNativeAttrs,
-  type DepthwiseConv2dNativeBackpropFilterAttrs,
-  type DepthwiseConv2dNativeBackpropInputAttrs,
-  type KernelFunc,
-  type TensorInfo,
+  DepthwiseConv2dNativeAttrs,
+  DepthwiseConv2dNativeBackpropFilterAttrs,
+  DepthwiseConv2dNativeBackpropInputAttrs,
+  KernelFunc,
+  TensorInfo,
 } from '@tensorflow/tfjs-core';
 import { kernels } from '../kernel-set.ts';
 import { addressOf, scratchWith, type WasmBackend } from './wasm-backend.ts';
-
-type Shape4D = [number, number, number, number];
-type WindowAttributes = Pick<DepthwiseConv2dNativeAttrs, 'strides' | 'dilations' | 'pad' | 'dimRoundingMode'>;
+import { convolutionOf } from './wasm-convolution.ts';
 
 /** Upper bound on the SIMD width of any kernel set. */
 const MAX_LANES = 16;
@@ -19,41 +17,23 @@ const PIXELS = 4;
 
 export const depthwiseConvolution: KernelFunc = ({ inputs, attrs, backend }) => {
   const { x, filter } = inputs as { x: TensorInfo; filter: TensorInfo };
-  const info = infoOf(x.shape, filter.shape, attrs as unknown as DepthwiseConv2dNativeAttrs);
+  const info = convolutionOf(x.shape, filter.shape, attrs as unknown as DepthwiseConv2dNativeAttrs, true);
   return run('depthwise', [x, filter], info.outShape, info, backend as WasmBackend);
 };
 
 export const depthwiseFilterGradient: KernelFunc = ({ inputs, attrs, backend }) => {
   const { x, dy } = inputs as { x: TensorInfo; dy: TensorInfo };
   const { filterShape, ...window } = attrs as unknown as DepthwiseConv2dNativeBackpropFilterAttrs;
-  return run(
-    'depthwiseFilterGradient',
-    [x, dy],
-    filterShape,
-    infoOf(x.shape, filterShape, window),
-    backend as WasmBackend,
-  );
+  const info = convolutionOf(x.shape, filterShape, window, true);
+  return run('depthwiseFilterGradient', [x, dy], filterShape, info, backend as WasmBackend);
 };
 
 export const depthwiseInputGradient: KernelFunc = ({ inputs, attrs, backend }) => {
   const { dy, filter } = inputs as { dy: TensorInfo; filter: TensorInfo };
   const { inputShape, ...window } = attrs as unknown as DepthwiseConv2dNativeBackpropInputAttrs;
-  const info = infoOf(inputShape, filter.shape, window);
+  const info = convolutionOf(inputShape, filter.shape, window, true);
   return run('depthwiseInputGradient', [dy, filter], inputShape, info, backend as WasmBackend);
 };
-
-function infoOf(input: number[], filter: number[], window: WindowAttributes): backend_util.Conv2DInfo {
-  const { strides, dilations, pad, dimRoundingMode } = window;
-  return backend_util.computeConv2DInfo(
-    input as Shape4D,
-    filter as Shape4D,
-    strides,
-    dilations ?? 1,
-    pad,
-    dimRoundingMode,
-    true,
-  );
-}
 
 function run(
   kernel: 'depthwise' | 'depthwiseFilterGradient' | 'depthwiseInputGradient',

@@ -45,7 +45,7 @@ const descriptions: Record<ErrorFilter | 'lost', { problem: string; hint: string
  * TensorFlow.js keeps reusing the invalid buffers and pipelines.
  */
 export function guardDevice(backend: GuardedBackend): void {
-  const errors = new DeviceErrors(backend.device);
+  const checkErrors = watchErrors(backend.device);
   const { maxBufferSize, maxStorageBufferBindingSize } = backend.device.limits;
   const maxBytes = Math.min(maxBufferSize, maxStorageBufferBindingSize);
 
@@ -57,7 +57,7 @@ export function guardDevice(backend: GuardedBackend): void {
 
   const read = backend.read.bind(backend);
   // A failed read usually means that the device was lost, so report the device error instead.
-  backend.read = (dataId) => read(dataId).finally(() => errors.check());
+  backend.read = (dataId) => read(dataId).finally(checkErrors);
 }
 
 function requireFit(shape: readonly number[], maxBytes: number): void {
@@ -68,44 +68,31 @@ function requireFit(shape: readonly number[], maxBytes: number): void {
   throw backendUnavailable(WEBGPU, problem, SMALLER_HINT);
 }
 
-/** Records the first error of a device. */
-class DeviceErrors {
-  readonly #device: Device;
-  #first: MurmurError | null = null;
+/** Records the first error of a device. Returns a function that throws it, if any work submitted so far has failed. */
+function watchErrors(device: Device): () => Promise<void> {
+  let first: MurmurError | null = null;
   /** Settles once all scopes that have been closed so far are evaluated. */
-  #collected: Promise<void> = Promise.resolve();
-
-  constructor(device: Device) {
-    this.#device = device;
-    void device.lost.then((info) => this.#record('lost', info));
-    this.#openScopes();
-  }
-
-  /** Throws if any work submitted so far has failed. */
-  async check(): Promise<void> {
-    // Scopes close in reverse order, so an out-of-memory error precedes the validation errors that it causes.
-    const filters = [...ERROR_FILTERS].reverse();
-    const results = Promise.all(filters.map(() => this.#device.popErrorScope()));
-    this.#openScopes();
-    this.#collected = Promise.all([results, this.#collected]).then(([errors]) => {
-      for (const [index, error] of errors.entries()) if (error) this.#record(filters[index]!, error);
-    });
-    await this.#collected;
-    if (this.#first !== null) throw this.#first;
-  }
-
-  #openScopes(): void {
-    for (const filter of ERROR_FILTERS) this.#device.pushErrorScope(filter);
-  }
-
-  #record(kind: keyof typeof descriptions, { message }: DeviceError): void {
+  let collected = Promise.resolve();
+  const record = (kind: keyof typeof descriptions, { message }: DeviceError) => {
     const { problem, hint } = descriptions[kind];
     const detail = message.trim().split('\n')[0];
-    this.#first ??= new MurmurError({
-      code: 'DEVICE_FAILED',
-      backend: WEBGPU,
-      problem: `${problem} (${detail})`,
-      hint,
+    first ??= new MurmurError({ code: 'DEVICE_FAILED', backend: WEBGPU, problem: `${problem} (${detail})`, hint });
+  };
+  const openScopes = () => {
+    for (const filter of ERROR_FILTERS) device.pushErrorScope(filter);
+  };
+
+  void device.lost.then((info) => record('lost', info));
+  openScopes();
+  return async () => {
+    // Scopes close in reverse order, so an out-of-memory error precedes the validation errors that it causes.
+    const filters = ERROR_FILTERS.toReversed();
+    const results = Promise.all(filters.map(() => device.popErrorScope()));
+    openScopes();
+    collected = Promise.all([results, collected]).then(([errors]) => {
+      for (const [index, error] of errors.entries()) if (error) record(filters[index]!, error);
     });
-  }
+    await collected;
+    if (first !== null) throw first;
+  };
 }

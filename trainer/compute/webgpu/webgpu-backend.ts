@@ -4,8 +4,6 @@ import { openGpu, WEBGPU } from './adapter.ts';
 import { type GuardedBackend, guardDevice } from './device-guard.ts';
 import { dropoutMaskKernel } from './dropout-mask.ts';
 
-export { WEBGPU, WEBGPU_FOLDER, webGpuPackages } from './adapter.ts';
-
 let isRegistered = false;
 
 /**

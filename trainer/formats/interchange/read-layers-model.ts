@@ -6,7 +6,7 @@ import type { Disk } from '../../../src/system/disk.ts';
 import { MAX_PARAMETERS, type ModelSpec, specifyGraph, type Topology } from '../../models/model-spec.ts';
 import type { Container } from '../mur/container.ts';
 import { type KerasTopology, type ModelUse, readKerasTopology } from './read-keras-topology.ts';
-import { Weights, weightsManifestSchema } from './read-weights.ts';
+import { decodeWeight, type Weights, weightsManifestSchema, weightsOf } from './read-weights.ts';
 import { usageFromMetadata } from './usage-metadata.ts';
 
 /** A 1,000-layer topology takes under 1 MB, but the file may also embed a tokenizer of up to 64 MB. */
@@ -48,7 +48,7 @@ export function readLayersModel(disk: Disk, path: string): Promise<ImportedModel
       dirname(path),
       weightsManifest.flatMap((group) => group.paths),
     );
-    const weights = new Weights(
+    const weights = weightsOf(
       weightsManifest.flatMap((group) => group.weights),
       bytes,
     );
@@ -141,12 +141,12 @@ async function tensorsOf(spec: ModelSpec, keras: KerasTopology, weights: Weights
   for (const [index, { name, shape }] of slots.entries()) {
     const [layer, variable] = name.split('/') as [string, string];
     const number = index - slots.findIndex((slot) => slot.name.startsWith(`${layer}/`));
-    const stored = storedName(keras, names.indexOf(layer), { variable, number }, weights.names);
-    const found = weights.shapeOf(stored);
-    if (found.join() !== shape.join()) {
-      throw new Error(`${stored} has shape [${found}], but the layer expects [${shape}]`);
+    const stored = storedName(keras, names.indexOf(layer), { variable, number }, [...weights.keys()]);
+    const { spec: found, bytes } = weights.get(stored)!;
+    if (found.shape.join() !== shape.join()) {
+      throw new Error(`${stored} has shape [${found.shape}], but the layer expects [${shape}]`);
     }
-    tensors.push(await weights.read(stored));
+    tensors.push(await decodeWeight(found, bytes));
   }
   return tensors;
 }

@@ -18,41 +18,34 @@ export const weightsManifestSchema = z.array(z.object({ paths: z.array(z.string(
 
 type WeightSpec = z.infer<typeof specSchema>;
 
+export type Weights = Map<string, { readonly spec: WeightSpec; readonly bytes: Uint8Array }>;
+
 const BYTES = { float32: 4, int32: 4, bool: 1, uint8: 1, uint16: 2, float16: 2 };
 
-/** The tensors of a TensorFlow.js model, looked up by name and decoded on demand. */
-export class Weights {
-  readonly #places = new Map<string, { readonly spec: WeightSpec; readonly bytes: Uint8Array }>();
-
-  /** Throws `RangeError` if the length of `bytes` does not match `specs`. */
-  constructor(specs: readonly WeightSpec[], bytes: Uint8Array) {
-    let end = 0;
-    for (const spec of specs) {
-      const from = end;
-      end += spec.shape.reduce((product, side) => product * side, BYTES[(spec.quantization ?? spec).dtype]);
-      this.#places.set(spec.name, { spec, bytes: bytes.subarray(from, end) });
-    }
-    if (end !== bytes.length) {
-      throw new RangeError(`the weights need ${end} bytes, but the weight files contain ${bytes.length}`);
-    }
+/**
+ * Returns the tensors of a TensorFlow.js model by name. Throws `RangeError` if the length of `bytes` does not match
+ * `specs`.
+ */
+export function weightsOf(specs: readonly WeightSpec[], bytes: Uint8Array): Weights {
+  const weights: Weights = new Map();
+  let end = 0;
+  for (const spec of specs) {
+    const from = end;
+    end += spec.shape.reduce((product, side) => product * side, BYTES[(spec.quantization ?? spec).dtype]);
+    weights.set(spec.name, { spec, bytes: bytes.subarray(from, end) });
   }
-
-  get names(): readonly string[] {
-    return [...this.#places.keys()];
+  if (end !== bytes.length) {
+    throw new RangeError(`the weights need ${end} bytes, but the weight files contain ${bytes.length}`);
   }
+  return weights;
+}
 
-  shapeOf(name: string): readonly number[] {
-    return this.#places.get(name)!.spec.shape;
-  }
-
-  async read(name: string): Promise<Float32Array> {
-    const { spec, bytes } = this.#places.get(name)!;
-    // Switch to the CPU backend only temporarily, because each peer selects its own backend.
-    return onBackend(await chooseBackend('cpu'), () => {
-      const tensor = io.decodeWeights(new Uint8Array(bytes).buffer, [spec as io.WeightsManifestEntry])[name]!;
-      const values = Float32Array.from(tensor.dataSync());
-      tensor.dispose();
-      return values;
-    });
-  }
+export async function decodeWeight(spec: WeightSpec, bytes: Uint8Array): Promise<Float32Array> {
+  // Switch to the CPU backend only temporarily, because each peer selects its own backend.
+  return onBackend(await chooseBackend('cpu'), () => {
+    const tensor = io.decodeWeights(new Uint8Array(bytes).buffer, [spec as io.WeightsManifestEntry])[spec.name]!;
+    const values = Float32Array.from(tensor.dataSync());
+    tensor.dispose();
+    return values;
+  });
 }

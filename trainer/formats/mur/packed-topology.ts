@@ -60,8 +60,7 @@ const fragments = [
 export function packTopology(topology: Topology): Uint8Array {
   const { inputShape, nodes } = modelSpecOf(topology);
   const packed = nodes.map((node, place) => {
-    const shapes = node.inputs.map((at) => (at === -1 ? inputShape : nodes[at]!.outputShape));
-    const layer = [node.className, neededSettings(node, shapes)];
+    const layer = [node.className, neededSettings(node)];
     // Inputs are stored as backward offsets. The usual case, the previous layer, is omitted.
     const back = node.inputs.map((at) => place - at);
     return back.join() === '1' ? layer : [...layer, back];
@@ -81,8 +80,10 @@ export function unpackTopology(bytes: Uint8Array): ModelSpec {
     if (fragment === undefined) throw invalidContainer('topology', 'uses an abbreviation unknown to this version');
     text += fragment;
   }
-  const [shape, ...packed] = listOf(text);
-  const input = { className: 'InputLayer', config: { batch_input_shape: [null, ...shapeOf(shape)] }, inputs: [] };
+  const json: unknown = tryOrNull(() => JSON.parse(text));
+  const [first, ...packed] = listOf(json, 'is not a valid list of layers');
+  const shape = listOf(first, 'does not start with an input shape');
+  const input = { className: 'InputLayer', config: { batch_input_shape: [null, ...shape] }, inputs: [] };
   const graph = packed.map((layer, place) => {
     const parsed = layerSchema.safeParse(layer);
     if (!parsed.success) throw invalidContainer('topology', `has an invalid layer at index ${place}`);
@@ -101,10 +102,8 @@ const layerSchema = z
     z.tuple([z.string().max(256), z.record(z.string(), z.unknown()), z.array(z.int().min(1)).min(1).max(MAX_LAYERS)]),
   );
 
-type Shapes = readonly (readonly number[])[];
-
 /** Returns the layer's settings without those that equal their defaults. */
-function neededSettings({ layer, config }: ModelNode, shapes: Shapes): object {
+function neededSettings({ layer, config, inputShapes: shapes }: ModelNode): object {
   const wanted = withDefaults(layer, config, shapes);
   let needed = config;
   for (const key of Object.keys(config)) {
@@ -115,7 +114,11 @@ function neededSettings({ layer, config }: ModelNode, shapes: Shapes): object {
 }
 
 /** Returns the settings as JSON with defaults filled in, or null if a required setting is missing. */
-function withDefaults(layer: ModelNode['layer'], settings: object, [shape, ...others]: Shapes): string | null {
+function withDefaults(
+  layer: ModelNode['layer'],
+  settings: object,
+  [shape, ...others]: ModelNode['inputShapes'],
+): string | null {
   try {
     return JSON.stringify(layer.specify(settings, shape!, ...others).config);
   } catch (error) {
@@ -124,14 +127,8 @@ function withDefaults(layer: ModelNode['layer'], settings: object, [shape, ...ot
   }
 }
 
-function listOf(text: string): unknown[] {
-  const value: unknown = tryOrNull(() => JSON.parse(text));
+function listOf(value: unknown, problem: string): unknown[] {
   // Check the length first. Validation would otherwise report an issue for each item of a huge malicious list.
   if (Array.isArray(value) && value.length <= MAX_LAYERS) return value;
-  throw invalidContainer('topology', 'is not a valid list of layers');
-}
-
-function shapeOf(value: unknown): unknown[] {
-  if (Array.isArray(value) && value.length <= MAX_LAYERS) return value;
-  throw invalidContainer('topology', 'does not start with an input shape');
+  throw invalidContainer('topology', problem);
 }

@@ -154,11 +154,7 @@ export const transposedConvolution: Layer = {
     const settings = schema.extend({ output_padding: z.null().optional() }).parse(config);
     const { filters, kernel_size, strides, padding, activation } = settings;
     const channels = channelsOf(inputShape);
-    const grown = kernel_size.map((side, axis) => {
-      const length = inputShape[axis]! * strides[axis]!;
-      return padding === 'same' ? length : length + Math.max(side - strides[axis]!, 0);
-    });
-    const outputShape = [...grown, filters];
+    const outputShape = [...grownSides(inputShape, kernel_size, strides, padding), filters];
     const [kernel, ...bias] = weightVariables([...kernel_size, channels, filters], gainOf(activation), settings);
     return {
       config: { filters, kernel_size, strides, padding, ...storedSettings(settings) },
@@ -173,10 +169,7 @@ export const transposedConvolution: Layer = {
     const [filter, bias] = variables as [Tensor4D, Tensor?];
     const { strides, pad } = stridesAndPadding(config);
     const [count, height, width] = x!.shape as [number, number, number];
-    const sides = [height, width].map((side, axis) => {
-      const length = side * strides[axis]!;
-      return pad === 'same' ? length : length + Math.max(filter.shape[axis]! - strides[axis]!, 0);
-    }) as Sides;
+    const sides = grownSides([height, width], filter.shape, strides, pad);
     const shape: [number, number, number, number] = [count, ...sides, filter.shape[2]];
     const output = core.conv2dTranspose(x as Tensor4D, filter, shape, strides, pad);
     return activate(withBias(core, output, bias), config['activation'], core);
@@ -214,4 +207,10 @@ function stridesAndPadding(config: LayerSpec['config']): { strides: Sides; pad: 
 
 function withBias(core: LayerCall['core'], output: Tensor, bias: Tensor | undefined): Tensor {
   return bias === undefined ? output : core.add(output, bias);
+}
+
+/** Returns the height and the width of a transposed convolution's output. */
+function grownSides(image: readonly number[], kernel: readonly number[], strides: Sides, padding: string): Sides {
+  const overhang = (axis: number) => (padding === 'same' ? 0 : Math.max(kernel[axis]! - strides[axis]!, 0));
+  return strides.map((stride, axis) => image[axis]! * stride + overhang(axis)) as Sides;
 }

@@ -13,13 +13,15 @@ const MAX_HASHED_ENTRIES = 2 ** 25;
 /** Added to the squared norm in weight normalization, so that a fully pruned output stays zero instead of NaN. */
 export const NORM_EPSILON = 1e-4;
 
+const optionalFlag = z
+  .boolean()
+  .optional()
+  .transform((isSet) => isSet || undefined);
+
 /** Optional settings that compute a layer's weights from other trainable parameters. */
 export const reparameterizationSettings = {
   /** Learns each output's direction and norm separately (Salimans and Kingma, "Weight Normalization", NIPS 2016). */
-  weight_norm: z
-    .boolean()
-    .optional()
-    .transform((norms) => norms || undefined),
+  weight_norm: optionalFlag,
   /**
    * Number of trainable values that the weights share. A hash assigns each weight a value and a sign (Chen et al.,
    * "Compressing Neural Networks with the Hashing Trick", ICML 2015).
@@ -30,10 +32,7 @@ export const reparameterizationSettings = {
 /** A reparameterization that applies only to convolutions. */
 export const pairedSetting = {
   /** Trains half of the filters and uses their negations as the other half (Shang et al., CReLU, ICML 2016). */
-  paired: z
-    .boolean()
-    .optional()
-    .transform((pairs) => pairs || undefined),
+  paired: optionalFlag,
 };
 
 interface Reparameterization {
@@ -174,19 +173,18 @@ const hashTables = new WeakMap<Config, HashTable>();
 
 /** Returns a layer's hash table, which is identical on every machine. */
 function hashTableFor(config: Config, shape: Shape): HashTable {
-  const known = hashTables.get(config);
-  if (known !== undefined) return known;
-  const size = elementCount(shape);
-  const values = Number(config['hashed_to']);
-  const scale = scaleOf(size, values);
-  const made = { indices: new Int32Array(size), factors: new Float32Array(size) };
-  for (let i = 0; i < size; i++) {
-    const bits = mixedBits(values, i);
-    made.indices[i] = (bits >>> 1) % values;
-    made.factors[i] = bits & 1 ? scale : -scale;
-  }
-  hashTables.set(config, made);
-  return made;
+  return hashTables.getOrInsertComputed(config, () => {
+    const size = elementCount(shape);
+    const values = Number(config['hashed_to']);
+    const scale = scaleOf(size, values);
+    const made = { indices: new Int32Array(size), factors: new Float32Array(size) };
+    for (let i = 0; i < size; i++) {
+      const bits = mixedBits(values, i);
+      made.indices[i] = (bits >>> 1) % values;
+      made.factors[i] = bits & 1 ? scale : -scale;
+    }
+    return made;
+  });
 }
 
 /**
