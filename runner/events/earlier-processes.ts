@@ -1,15 +1,8 @@
-import type { Footprint, PeerEvent } from '../../peer/events/events.ts';
+import type { Footprint, PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import { type TrafficKind, trafficKinds } from '../../protocols/traffic.ts';
 
 /** The counters of a peer's earlier processes. A restarted process counts from zero again. */
-export interface Totals {
-  readonly rounds: number;
-  readonly samples: number;
-  readonly bytesSent: number;
-  readonly bytesReceived: number;
-  /** Null if no footprint was reported. */
-  readonly footprint: Footprint | null;
-}
+export type Totals = Pick<PeerReport, 'rounds' | 'samples' | 'bytesSent' | 'bytesReceived' | 'footprint'>;
 
 /** Adds the earlier processes' counters to an event, as if the peer had never restarted. */
 export function withEarlierTotals(event: PeerEvent, earlier: Totals): PeerEvent {

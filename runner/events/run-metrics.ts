@@ -1,11 +1,9 @@
 import {
-  type Footprint,
   MAX_LOGGED_NAMES,
   type OwnLoopRun,
   type PeerEvent,
   type PeerReport,
   type Progress,
-  type Quantiles,
   type ReportedScores,
 } from '../../peer/events/events.ts';
 import type { ExchangeSetting } from '../../peer/planner/round-planner.ts';
@@ -45,12 +43,8 @@ export interface LoggedCurve {
 }
 
 /** One point of a peer's progress. Peers report about once per second, and once more when they finish. */
-export interface ProgressPoint {
+export interface ProgressPoint extends Pick<Progress, 'samples' | 'bytesSent' | 'updateAgeSeconds' | 'footprint'> {
   readonly atMs: number;
-  readonly samples: number;
-  readonly bytesSent: number;
-  readonly updateAgeSeconds: Quantiles | null;
-  readonly footprint: Footprint | null;
 }
 
 /** The moment when a peer or the swarm reached the target. */

@@ -15,7 +15,7 @@ import { JournalMirrors } from './journal-mirrors.ts';
 import { KubernetesScheduler } from './kubernetes/kubernetes-scheduler.ts';
 import { DRY_RUN_FILES, type JobState, type Scheduler } from './scheduler.ts';
 import { SlurmScheduler } from './slurm/slurm-scheduler.ts';
-import { launchFolderName, MARKERS } from './task/task-job.ts';
+import { launchFolderName, launchFolderOf, MARKERS } from './task/task-job.ts';
 
 /** A scheduler is asked ever less often while nothing changes, because all users of a cluster share it. */
 const POLL_MS = { first: 1_000, factor: 1.25, most: 15_000 };
@@ -44,7 +44,9 @@ export class JobLaunch extends Launch<JobRecord> {
     super(folder, record, workload);
     this.scheduler = record.on === 'slurm' ? new SlurmScheduler(record) : new KubernetesScheduler(record);
     this.mirrors = this.peers.map((_, rank) => this.mirrorOf(rank));
-    this.#journals = new JournalMirrors(this.#launchFolder, this.mirrors, (rank, entry) => this.#read(rank, entry));
+    this.#journals = new JournalMirrors(launchFolderOf(this.record), this.mirrors, (rank, entry) =>
+      this.#read(rank, entry),
+    );
     this.#journals.replay();
   }
 
@@ -161,10 +163,6 @@ export class JobLaunch extends Launch<JobRecord> {
     return this.scheduler.closeShell();
   }
 
-  get #launchFolder(): string {
-    return `${this.record.folder}/${launchFolderName(this.record.id)}`;
-  }
-
   get #unsubmitted(): string {
     return `the job has not been submitted; murmur stop ${quote(this.folder)} discards the launch`;
   }
@@ -203,7 +201,9 @@ export class JobLaunch extends Launch<JobRecord> {
     if (phase === 'queued') return this.scheduler.cancel();
     if (shell === null || this.#hasAskedToStop) return;
     // A full disk may not take the marker.
-    await shell.run(`touch ${quoted(`${this.#launchFolder}/${MARKERS.stop}`)};`).catch(() => this.scheduler.cancel());
+    await shell
+      .run(`touch ${quoted(`${launchFolderOf(this.record)}/${MARKERS.stop}`)};`)
+      .catch(() => this.scheduler.cancel());
     this.#hasAskedToStop = true;
   }
 

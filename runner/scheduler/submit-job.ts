@@ -25,7 +25,7 @@ import { jsonIn } from '../results/logs/read-log.ts';
 import { JobLaunch } from './job-launch.ts';
 import { runScript } from './run-script.ts';
 import type { JobRequest, Submission } from './scheduler.ts';
-import { launchFolderName, TASK_EXIT, type TaskJob } from './task/task-job.ts';
+import { launchFolderName, launchFolderOf, TASK_EXIT, type TaskJob } from './task/task-job.ts';
 
 /** What the task's script prints before the platform if it finds no Node. */
 const NO_NODE = `murmur: found no Node.js ${OLDEST_NODE} or later on `;
@@ -180,7 +180,7 @@ async function stage(
 
 /** Returns the platform of a host that has no Node, and otherwise null. Throws CONFIG_INVALID. */
 async function check(run: JobLaunch, shell: Shell, variables: Uint8Array): Promise<string | null> {
-  const script = `${run.record.folder}/${launchFolderName(run.record.id)}/${FILES.taskScript}`;
+  const script = `${launchFolderOf(run.record)}/${FILES.taskScript}`;
   const { status, lines } = await runScript(shell, `/bin/sh ${quoted(script)} check`, variables);
   const platform = lines.find((line) => line.startsWith(NO_NODE))?.slice(NO_NODE.length);
   if (platform !== undefined) return platform;

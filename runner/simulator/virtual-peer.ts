@@ -33,21 +33,27 @@ export interface VirtualPeerComponents {
   readonly readStatus: typeof decodeStatus;
 }
 
-export interface VirtualPeerInit {
-  readonly index: number;
+/** What all peers of a simulation have in common. */
+export interface PeerSetup {
   readonly config: SwarmConfig;
   /** Defaults to `free`. */
   readonly coding?: Coding | undefined;
+  /** See `PeerInit`. */
   readonly logBytes?: number;
   readonly checkpointSeconds?: number;
+  /** Stores a peer's model file and returns its path. If omitted, the model is not saved. */
+  readonly saveModel?: (peer: PeerName, file: Uint8Array) => string;
+  /** For tests and studies. Called with every published update. */
+  readonly onPublished?: (update: ArrivedFrame) => void;
+  readonly watch?: PeerWatch;
+}
+
+export interface VirtualPeerInit extends PeerSetup {
+  readonly index: number;
   /** Whether to write checkpoints. They are only needed if the run injects faults. */
   readonly keepsCheckpoints: boolean;
   readonly drawIncarnation: () => bigint;
   readonly emit: (event: PeerEvent) => void;
-  readonly onPublished?: (update: ArrivedFrame) => void;
-  readonly watch?: PeerWatch;
-  /** Stores a peer's model file and returns its path. If omitted, the model is not saved. */
-  readonly saveModel?: (peer: PeerName, file: Uint8Array) => string;
 }
 
 /** Hooks that let tests observe the accumulator and the network of every started process. */

@@ -1,11 +1,9 @@
-import type { ArrivedFrame } from '../../peer/accumulator/update-frames.ts';
 import type { PeerEvent, PeerReport } from '../../peer/events/events.ts';
 import { decodeStatus, type Status } from '../../protocols/status/messages.ts';
 import { SimulatedHub } from '../../protocols/transports/simulated/hub.ts';
 import type { LinkSettings, Links } from '../../protocols/transports/simulated/link-settings.ts';
 import { sharedReader } from '../../protocols/updates/shared-reader.ts';
-import { type Coding, START_MS } from '../../src/config/simulation.ts';
-import type { SwarmConfig } from '../../src/config/swarm-config.ts';
+import { START_MS } from '../../src/config/simulation.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
@@ -16,20 +14,14 @@ import { StallWatch } from '../events/stall-watch.ts';
 import { longestBusyMs } from './busy-time.ts';
 import { type FaultPlan, machineCount, runUnderFaults } from './run-under-faults.ts';
 import { type ComputeModel, VirtualMachine } from './virtual-machine.ts';
-import { type PeerWatch, VirtualPeer } from './virtual-peer.ts';
+import { type PeerSetup, VirtualPeer } from './virtual-peer.ts';
 import type { VirtualTrainers } from './virtual-trainers.ts';
 
-export interface VirtualSwarmInit extends FaultPlan {
-  readonly config: SwarmConfig;
+export interface VirtualSwarmInit extends FaultPlan, PeerSetup {
   /** Called if a peer that a fault has started finds no swarm. The others then go on. By default, the run fails. */
   readonly onJoinFailure?: (peer: number) => void;
   readonly link: LinkSettings | Links;
   readonly model: ComputeModel;
-  /** Defaults to `free`. */
-  readonly coding?: Coding | undefined;
-  /** See `PeerInit`. */
-  readonly logBytes?: number;
-  readonly checkpointSeconds?: number;
   /** Called with every event. */
   readonly onEvent?: (event: PeerEvent) => void;
   /** Whether the result includes all events, whose number is quadratic in the number of peers. Defaults to true. */
@@ -40,16 +32,9 @@ export interface VirtualSwarmInit extends FaultPlan {
   readonly limitMs?: number | undefined;
   /** Aborts the simulation, which then throws the signal's reason. */
   readonly signal?: AbortSignal;
-  /** See `VirtualPeerInit`. */
-  readonly saveModel?: (peer: PeerName, file: Uint8Array) => string;
 
-  // The remaining options are for tests and studies.
-
-  /** Called before the peers start, for example to schedule checks or to add a peer to the network. */
+  /** For tests and studies. Called before the peers start, for example to schedule checks or to add a peer to the network. */
   readonly accompany?: (peers: readonly VirtualPeer[], clock: Clock, hub: SimulatedHub) => void;
-  /** Called with every published update. */
-  readonly onPublished?: (update: ArrivedFrame) => void;
-  readonly watch?: PeerWatch;
 }
 
 export interface VirtualSwarmResult {

@@ -135,8 +135,7 @@ export class HostSetup {
   }
 
   #sshAddressesOf({ name, folder }: FollowedHost): Promise<string[]> {
-    if (!this.#sshAddresses.has(name)) this.#sshAddresses.set(name, folder.host.sshAddresses());
-    return this.#sshAddresses.get(name)!;
+    return this.#sshAddresses.getOrInsertComputed(name, () => folder.host.sshAddresses());
   }
 
   #jobOf(host: string, shards: readonly number[]): Job {

@@ -57,8 +57,7 @@ function openSshVersion(ssh: string): Promise<number | null> {
     const [, major, minor] = /OpenSSH_\D*(\d+)\.(\d+)/.exec(output) ?? [];
     return major === undefined ? null : 100 * Number(major) + Number(minor);
   };
-  if (!versions.has(ssh)) versions.set(ssh, ask());
-  return versions.get(ssh)!;
+  return versions.getOrInsertComputed(ssh, ask);
 }
 
 function outputOf(ssh: string, args: readonly string[]): Promise<string> {

@@ -32,98 +32,79 @@ interface Coordinate {
  * Searches from the middle of the ranges, with exactly the space's trials, unless the ranges have fewer points. A favored system
  * gets more until its steps are small.
  */
-export function coordinateSearch(space: SearchSpace, contest: Contest): Promise<SearchResult> {
-  return new CoordinateSearch(space, contest).run();
-}
+export async function coordinateSearch(space: SearchSpace, contest: Contest): Promise<SearchResult> {
+  const ranges = Object.entries(space.ranges);
+  const coordinates = ranges.map(
+    ([path, range]): Coordinate => ({ path, range, outcomes: [], step: STEPS.first, direction: 1 }),
+  );
+  const tried = new Set<string>();
+  let best: ParameterValues = Object.fromEntries(ranges.map(([path, range]) => [path, middleOf(range)]));
 
-class CoordinateSearch {
-  readonly #coordinates: readonly Coordinate[];
-  readonly #space: SearchSpace;
-  readonly #contest: Contest;
-  readonly #tried = new Set<string>();
-  #best: ParameterValues;
+  const trialsLeft = () => {
+    const isUnsettled = coordinates.some((each) => isOpen(each) && each.step > STEPS.settled);
+    return Math.max(space.trials - tried.size, space.favoredSeeds && isUnsettled ? 1 : 0);
+  };
 
-  constructor(space: SearchSpace, contest: Contest) {
-    const entries = Object.entries(space.ranges);
-    this.#coordinates = entries.map(([path, range]) => ({
-      path,
-      range,
-      outcomes: [],
-      step: STEPS.first,
-      direction: 1,
-    }));
-    this.#space = space;
-    this.#contest = contest;
-    this.#best = Object.fromEntries(entries.map(([path, range]) => [path, middleOf(range)]));
-  }
-
-  async run(): Promise<SearchResult> {
-    await this.#try(this.#best);
-    for (let isFirstPass = true; this.#trialsLeft > 0 && this.#coordinates.some(isOpen); isFirstPass = false) {
-      for (const [index, coordinate] of this.#coordinates.entries()) {
-        // The first pass keeps one trial for each later parameter.
-        const kept = isFirstPass ? Math.min(this.#coordinates.length - 1 - index, this.#trialsLeft - 1) : 0;
-        const mayWait = isFlat(coordinate) && this.#coordinates.some((each) => isOpen(each) && !isFlat(each));
-        if (isOpen(coordinate) && !mayWait) await this.#visit(coordinate, Math.max(0, kept));
-      }
-    }
-    // Whole numbers and choices may leave no neighbor to try.
-    for (const values of this.#grid(this.#coordinates)) {
-      if (this.#trialsLeft === 0) break;
-      await this.#try(values);
-    }
-    return { best: this.#best, withoutEffect: this.#coordinates.filter(hasNoEffect).map(({ path }) => path) };
-  }
+  /** Returns null if these values have been tried. */
+  const attempt = async (values: ParameterValues) => {
+    const key = JSON.stringify(coordinates.map(({ path }) => values[path]));
+    if (tried.has(key)) return null;
+    tried.add(key);
+    const outcome = await contest(values);
+    if (outcome === 'better') best = values;
+    return outcome;
+  };
 
   /** Improves one parameter, but leaves `kept` trials. */
-  async #visit(coordinate: Coordinate, kept: number): Promise<void> {
+  const visit = async (coordinate: Coordinate, kept: number) => {
     const { path, range, outcomes } = coordinate;
     const improves = async (value: ParameterValue) => {
-      const outcome = this.#trialsLeft > kept ? await this.#try({ ...this.#best, [path]: value }) : null;
+      const outcome = trialsLeft() > kept ? await attempt({ ...best, [path]: value }) : null;
       if (outcome !== null) outcomes.push(outcome);
       return outcome === 'better';
     };
     if ('choices' in range) for (const choice of range.choices) await improves(choice);
     else {
       for (const direction of [coordinate.direction, -coordinate.direction as 1 | -1]) {
-        const from = this.#best;
-        while (await improves(this.#neighbor(path, range, direction * coordinate.step)))
+        const from = best;
+        while (await improves(neighborOf(best[path] as number, range, direction * coordinate.step)))
           coordinate.direction = direction;
-        if (this.#best !== from) break;
+        if (best !== from) break;
       }
     }
     // A visit that was cut short continues with the same step. On a plateau, only a larger step can find a slope.
-    if (this.#trialsLeft > kept) coordinate.step *= isFlat(coordinate) ? 2 : 1 / 2;
-  }
+    if (trialsLeft() > kept) coordinate.step *= isFlat(coordinate) ? 2 : 1 / 2;
+  };
 
-  #neighbor(path: string, range: NumberRange, step: number): number {
-    // Places are multiples of the step, so that rounded values do not drift.
-    const place = Math.round(placeAt(range, this.#best[path] as number) / Math.abs(step)) * Math.abs(step);
-    const value = valueAt(range, place + step);
-    const isStuck = range.isWhole && value === this.#best[path];
-    return isStuck ? valueAt(range, placeAt(range, Math.max(value + Math.sign(step), Math.min(1, range.low)))) : value;
+  await attempt(best);
+  for (let isFirstPass = true; trialsLeft() > 0 && coordinates.some(isOpen); isFirstPass = false) {
+    for (const [index, coordinate] of coordinates.entries()) {
+      // The first pass keeps one trial for each later parameter.
+      const kept = isFirstPass ? Math.min(coordinates.length - 1 - index, trialsLeft() - 1) : 0;
+      const mayWait = isFlat(coordinate) && coordinates.some((each) => isOpen(each) && !isFlat(each));
+      if (isOpen(coordinate) && !mayWait) await visit(coordinate, Math.max(0, kept));
+    }
   }
+  // Whole numbers and choices may leave no neighbor to try.
+  for (const values of gridOf(coordinates, space.trials)) {
+    if (trialsLeft() === 0) break;
+    await attempt(values);
+  }
+  return { best, withoutEffect: coordinates.filter(hasNoEffect).map(({ path }) => path) };
+}
 
-  /** Returns null if these values have been tried. */
-  async #try(values: ParameterValues): Promise<Outcome | null> {
-    const key = JSON.stringify(this.#coordinates.map(({ path }) => values[path]));
-    if (this.#tried.has(key)) return null;
-    this.#tried.add(key);
-    const outcome = await this.#contest(values);
-    if (outcome === 'better') this.#best = values;
-    return outcome;
-  }
+function neighborOf(from: number, range: NumberRange, step: number): number {
+  // Places are multiples of the step, so that rounded values do not drift.
+  const place = Math.round(placeAt(range, from) / Math.abs(step)) * Math.abs(step);
+  const value = valueAt(range, place + step);
+  const isStuck = range.isWhole && value === from;
+  return isStuck ? valueAt(range, placeAt(range, Math.max(value + Math.sign(step), Math.min(1, range.low)))) : value;
+}
 
-  *#grid([first, ...others]: readonly Coordinate[]): Generator<ParameterValues> {
-    if (first === undefined) return yield {};
-    for (const rest of this.#grid(others))
-      for (const value of spacedValues(first.range, this.#space.trials)) yield { [first.path]: value, ...rest };
-  }
-
-  get #trialsLeft(): number {
-    const isUnsettled = this.#coordinates.some((each) => isOpen(each) && each.step > STEPS.settled);
-    return Math.max(this.#space.trials - this.#tried.size, this.#space.favoredSeeds && isUnsettled ? 1 : 0);
-  }
+function* gridOf([first, ...others]: readonly Coordinate[], count: number): Generator<ParameterValues> {
+  if (first === undefined) return yield {};
+  for (const rest of gridOf(others, count))
+    for (const value of spacedValues(first.range, count)) yield { [first.path]: value, ...rest };
 }
 
 /** Only its nearest values count, because almost any parameter does harm at some distance. */

@@ -1,5 +1,5 @@
 import * as Plot from '@observablehq/plot';
-import { type Dash, dashes, type Figure, type Frame, type LegendItem } from './figure.ts';
+import { type Dash, dashes, type Figure, type Frame } from './figure.ts';
 import type { Quantity } from './quantity.ts';
 
 export interface Point {
@@ -19,11 +19,7 @@ export interface Curve {
   readonly points: readonly Point[];
 }
 
-export interface CurvesInit {
-  readonly title: string;
-  readonly description: string;
-  readonly legend: readonly LegendItem[];
-  readonly x: Quantity;
+export interface CurvesInit extends Pick<Figure, 'title' | 'description' | 'legend' | 'x'> {
   readonly y: Quantity;
   readonly curves: readonly Curve[];
   /** Whether the x-axis is logarithmic. If so, points at x = 0 are dropped. */

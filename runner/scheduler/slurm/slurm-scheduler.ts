@@ -4,7 +4,7 @@ import type { Shell } from '../../launch/shell.ts';
 import { quoted } from '../../launch/shell-words.ts';
 import { removeFolder, runScript } from '../run-script.ts';
 import type { JobState, Scheduler } from '../scheduler.ts';
-import { launchFolderName } from '../task/task-job.ts';
+import { launchFolderName, launchFolderOf } from '../task/task-job.ts';
 import { LOG_FILE } from './batch-script.ts';
 import { slurm, slurmShell } from './slurm-command.ts';
 
@@ -65,16 +65,12 @@ export class SlurmScheduler implements Scheduler {
   async release(): Promise<void> {
     // `sbatch` may have timed out after it had submitted the job.
     await this.cancel();
-    const secrets = [FILES.key, FILES.variables].map((name) => quoted(`${this.#launchFolder}/${name}`));
+    const secrets = [FILES.key, FILES.variables].map((name) => quoted(`${launchFolderOf(this.#record)}/${name}`));
     await this.#shell.run(`rm -f ${secrets.join(' ')};`);
   }
 
   removeFolder(): Promise<void> {
     return removeFolder(this.#shell, this.#record.folder);
-  }
-
-  get #launchFolder(): string {
-    return `${this.#record.folder}/${launchFolderName(this.#record.id)}`;
   }
 
   async #find(): Promise<ListedJob | undefined> {
@@ -93,7 +89,7 @@ export class SlurmScheduler implements Scheduler {
   /** A job that has failed before any task could write a journal has only its output file. */
   async #describeLog(state: string): Promise<string> {
     if (state !== 'FAILED') return '';
-    const script = `cd ${quoted(this.#launchFolder)} && [ ! -e 0.journal ] || exit 2; head -n 3 ${LOG_FILE}`;
+    const script = `cd ${quoted(launchFolderOf(this.#record))} && [ ! -e 0.journal ] || exit 2; head -n 3 ${LOG_FILE}`;
     const { status, lines } = await runScript(this.#shell, script);
     if (status === 0) return ` (${lines.join('; ')})`;
     if (status === 2) return '';

@@ -29,3 +29,7 @@ export const MARKERS = { stop: 'stop', aborted: 'aborted' } as const;
 export function launchFolderName(id: string): string {
   return `launch-${id}`;
 }
+
+export function launchFolderOf({ folder, id }: { readonly folder: string; readonly id: string }): string {
+  return `${folder}/${launchFolderName(id)}`;
+}
