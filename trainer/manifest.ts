@@ -12,7 +12,6 @@ import { type Checked, check } from '../src/config/check.ts';
 import { evaluationSchema, exchangeSchema, limitsSchema, MAX_PEERS, targetSchema } from '../src/config/swarm-config.ts';
 import type { MethodCode } from '../src/methods/method-code.ts';
 import { configError } from '../src/support/errors.ts';
-import { validationSourceOf } from './data/sampling/validation.ts';
 
 /** Distillation runs without interruption while the other peers wait for the result, so its length is limited. */
 export const MAX_DISTILLATION_STEPS = 100_000;
@@ -195,6 +194,11 @@ export function checkManifest(json: unknown, checked: Checked): Manifest {
   const missing = Object.keys(exchange).find((field) => Reflect.get(manifest.exchange, field) === undefined);
   if (missing === undefined) return { ...manifest, exchange };
   throw configError(`exchange.${missing}`, `is missing in ${checked.name}`, checked.hint(`exchange.${missing}`));
+}
+
+/** Initial weights may have been trained on the same data, and would then know all of its training samples. */
+export function validationSourceOf({ start }: { readonly start: unknown }): 'train' | 'test' {
+  return start === null ? 'train' : 'test';
 }
 
 /** Returns the manifest with or without a validation split. */

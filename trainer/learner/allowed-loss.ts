@@ -4,13 +4,8 @@ import { formatCount } from '../../src/support/format.ts';
 import type { Warning } from '../../src/support/warnings.ts';
 import { samplesToShow } from '../compression/model/drop-bound.ts';
 import type { Dataset, Split } from '../data/dataset.ts';
-import {
-  MAX_VALIDATION_SAMPLES,
-  SAMPLES_PER_VALIDATION,
-  validationCount,
-  validationSourceOf,
-} from '../data/sampling/validation.ts';
-import type { Manifest } from '../manifest.ts';
+import { MAX_VALIDATION_SAMPLES, SAMPLES_PER_VALIDATION, validationCount } from '../data/sampling/validation.ts';
+import { type Manifest, validationSourceOf } from '../manifest.ts';
 
 const OTHER_GOALS = 'allow a larger loss, or set a file size as the goal';
 

@@ -14,11 +14,6 @@ const GAP_WINDOWS = 2;
 
 export type ValidationSource = keyof typeof SAMPLES_PER_VALIDATION;
 
-/** Initial weights may have been trained on the same data, and would then know all of its training samples. */
-export function validationSourceOf({ start }: { readonly start: unknown }): ValidationSource {
-  return start === null ? 'train' : 'test';
-}
-
 /** Returns how many of so many samples are held out for validation. */
 export function validationCount(samples: number, source: ValidationSource): number {
   return Math.min(MAX_VALIDATION_SAMPLES, Math.floor(samples / SAMPLES_PER_VALIDATION[source]));
