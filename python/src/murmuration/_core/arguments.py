@@ -67,6 +67,12 @@ def options_of(**given: object) -> dict[str, Any]:
     return {name: value for name, value in options.items() if value != []}
 
 
+def peer_options(arguments: Mapping[str, object]) -> dict[str, Any]:
+    """Like `options_of`, for those `JoinOptions` among the arguments that the peer process takes as they are."""
+    names = (name for name in JoinOptions.__annotations__ if name not in ("seed", "broadcast_buffers", "untrusted"))
+    return options_of(**{name: arguments.get(name) for name in names})
+
+
 def checked(name: str, value: object) -> Any:
     """Converts one argument. Raises `TypeError` if it has the wrong type."""
     convert, expected = _OPTIONS[name]

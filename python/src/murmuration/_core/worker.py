@@ -1,4 +1,4 @@
-"""The thread that talks to the peer process while the loop trains on."""
+"""A thread that works in the background while the loop trains on."""
 
 import queue
 import threading
@@ -20,8 +20,8 @@ class Worker:
         self._tasks.put((future, task))
         return future
 
-    def close(self, timeout: float) -> None:
-        """Gives the remaining tasks this many seconds."""
+    def close(self, timeout: float | None) -> None:
+        """Gives the remaining tasks this many seconds, or as long as they take."""
         self._tasks.put(None)
         self._thread.join(timeout)
 

@@ -3,14 +3,12 @@
 import atexit
 import functools
 import sys
-import threading
 from collections.abc import Callable
-from concurrent.futures import Future
-from queue import SimpleQueue
 from typing import Any
 
 import torch
 
+from .._core.worker import Worker
 from .collectives import Collectives, tensors_in
 from .mailbox import Mailbox, decode
 
@@ -22,10 +20,7 @@ class UntimedGroup:
         self.size = len(ranks)
         self._mailbox, self._name, self._ranks = mailbox, name, ranks
         self._collectives = Collectives(mailbox, name, ranks, rank)
-        self._queue: SimpleQueue[tuple[Callable[[], None], Future[None]] | None] = SimpleQueue()
-        # An executor would keep a rank that has failed from exiting.
-        self._worker = threading.Thread(target=self._work, daemon=True)
-        self._worker.start()
+        self._worker = Worker()
         atexit.register(self._finish)
 
     def start(self, method: str, *arguments: Any) -> Callable[[], object]:
@@ -35,9 +30,8 @@ class UntimedGroup:
             torch.cuda.synchronize(device)
         if method in ("send", "recv"):
             return self._start_paired(method, *arguments)
-        done = Future[None]()
-        self._queue.put((functools.partial(getattr(self._collectives, method), *arguments), done))
-        return done.result
+        collective = functools.partial(getattr(self._collectives, method), *arguments)
+        return self._worker.submit(torch.inference_mode()(collective)).result
 
     def _start_paired(self, method: str, tensors: Any, peer: int, tag: int) -> Callable[[], object]:
         (tensor,), rank, channel = tensors_in(tensors), self._ranks[peer], f"{self._name}/{tag}"
@@ -47,18 +41,6 @@ class UntimedGroup:
         message = self._mailbox.expect(rank, channel)
         return torch.inference_mode()(lambda: tensor.data.copy_(decode(message.result(), tensor)))
 
-    @torch.inference_mode()
-    def _work(self) -> None:
-        for collective, done in iter(self._queue.get, None):
-            try:
-                collective()
-            except Exception as error:
-                done.set_exception(error)
-            else:
-                done.set_result(None)
-
     def _finish(self) -> None:
         """The other ranks may need a collective for which this one has not waited."""
-        self._queue.put(None)
-        if not hasattr(sys, "last_exc"):
-            self._worker.join()
+        self._worker.close(0 if hasattr(sys, "last_exc") else None)

@@ -9,7 +9,7 @@ from torch import nn
 from torch.optim import Optimizer
 from torch.optim.lr_scheduler import LRScheduler
 
-from .._core.arguments import checked, options_of
+from .._core.arguments import checked, peer_options
 from .._core.logging import info
 from .._core.loss_probe import LossProbe, Untrusted
 from .._core.seeds import own_seed
@@ -127,34 +127,7 @@ def join(
         MurmurationError: If the model is not supported, or the peer cannot start or join.
         TypeError: If an argument has the wrong type.
     """
-    options = options_of(
-        name=name,
-        step=step,
-        max_steps=max_steps,
-        batch_size=batch_size,
-        peers=peers,
-        shard=shard,
-        listen=listen,
-        announce=announce,
-        join=join,
-        relay=relay,
-        invite=invite,
-        key=key,
-        allow=allow,
-        state=state,
-        budget=budget,
-        events=events,
-        metrics=metrics,
-        keep_best=keep_best,
-        greater_is_better=greater_is_better,
-        sparsity=sparsity,
-        bits=bits,
-        group_size=group_size,
-        pruner=pruner,
-        quantizer=quantizer,
-        include=include,
-        exclude=exclude,
-    )
+    options = peer_options(locals())
     if not isinstance(model, nn.Module):
         raise TypeError(f"model must be a torch.nn.Module, but got {type(model).__name__}")
     if loader is not None and inner_loader(loader) is None:

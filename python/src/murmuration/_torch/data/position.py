@@ -38,7 +38,7 @@ class Position:
         self._pass = self._steps = 0
         self._is_current = False
         self._first_step: tuple[int, int] | None = None
-        self._batches_per_step = 1.0
+        self.batches_per_step = 1.0
         self._steps_per_pass: int | None = None
         # The pass in which to resume, and its completed steps. The earlier process had begun `_reached` passes.
         self._target = 0, 0
@@ -50,10 +50,6 @@ class Position:
     def is_behind(self) -> bool:
         """Whether the loop has yet to reach the pass in which the earlier process was."""
         return self._passes < self._reached
-
-    @property
-    def batches_per_step(self) -> float:
-        return self._batches_per_step
 
     def after_step(self) -> None:
         self._is_current = self._open is not None
@@ -68,9 +64,9 @@ class Position:
         self._first_step = batches, steps = self._first_step or (self._batches, self._steps)
         if self._steps > steps and self._batches > batches:
             ratio = (self._batches - batches) / (self._steps - steps)
-            self._batches_per_step = round(ratio) if ratio > 0.75 else ratio
+            self.batches_per_step = round(ratio) if ratio > 0.75 else ratio
         if self.dealt is not None:
-            self.dealt.passes.cursor.items_per_step = self._batches_per_step * self.dealt.items_per_batch
+            self.dealt.passes.cursor.items_per_step = self.batches_per_step * self.dealt.items_per_batch
 
     def state_dict(self) -> dict[str, Any]:
         return {
@@ -78,7 +74,7 @@ class Position:
             "steps": self._steps,
             "is_current": self._is_current,
             "idle": sorted(each for each in self._idle if each < self._pass),
-            "batches_per_step": self._batches_per_step,
+            "batches_per_step": self.batches_per_step,
             "steps_per_pass": self._steps_per_pass,
         }
 
@@ -86,9 +82,9 @@ class Position:
         """`later_steps` lie between this state and the weights. They are negative if the weights are older."""
         if state["pass"] == state["steps"] == 0:
             return
-        self._batches_per_step, self._steps_per_pass = state["batches_per_step"], state["steps_per_pass"]
+        self.batches_per_step, self._steps_per_pass = state["batches_per_step"], state["steps_per_pass"]
         self._idle = set(state["idle"])
-        per_pass = self._steps_per_pass or math.ceil(self._length / self._batches_per_step)
+        per_pass = self._steps_per_pass or math.ceil(self._length / self.batches_per_step)
         index, steps = state["pass"], state["steps"] + later_steps * state["is_current"]
         while steps < 0 < index:
             index -= 1
@@ -97,7 +93,7 @@ class Position:
         self._pass, self._steps = self._target = index + passes, steps
         self._reached = min(state["pass"] + 1, self._pass + (steps > 0))
         if self.dealt is not None:
-            items = round(steps * self._batches_per_step * self.dealt.items_per_batch)
+            items = round(steps * self.batches_per_step * self.dealt.items_per_batch)
             self.dealt.passes.cursor.start = self._pass, items
 
     def release(self) -> None:
@@ -137,7 +133,7 @@ class Position:
                 yield from self._run_dealt_pass(loader, self.dealt, index)
                 return
         is_completed = index < target and index not in self._idle
-        skipped = round(steps * self._batches_per_step) if index == target else 0
+        skipped = round(steps * self.batches_per_step) if index == target else 0
         # A sampler skips batches without loading them.
         self._skip, start = (0, skipped) if is_stream(loader) else (skipped, 0)
         self._on_pass(is_completed)
