@@ -1,15 +1,10 @@
 import { createHash } from 'node:crypto';
 import type { PeerName } from '../src/sum/origin.ts';
-import { isFailure, MurmurError } from '../src/support/errors.ts';
+import { invalidMessage, isFailure, timedOut } from '../src/support/errors.ts';
 import type { ByteStore } from '../src/support/spool.ts';
 import { type Clock, sleep } from '../src/system/clock.ts';
-import { type Channel, MIN_PROGRESS_BYTES, type Network } from './network.ts';
+import { type Channel, MIN_PROGRESS_BYTES, type NetworkAndClock } from './network.ts';
 import { MAX_TRIES, PIECE_BYTES, RETRY_DELAY_MS, STALL_TIMEOUT_MS } from './snapshot/constants.ts';
-
-export interface DownloadComponents {
-  readonly network: Network;
-  readonly clock: Clock;
-}
 
 /** Stores the pieces of a download of known size, and hashes them. It outlives a stream, so that a retry can resume. */
 export class Download {
@@ -33,7 +28,7 @@ export class Download {
   /** Requires full-size pieces, so that a source cannot drag out a transfer. Throws MESSAGE_INVALID. */
   add(piece: Uint8Array): void {
     if (piece.length !== Math.min(PIECE_BYTES, this.bytes - this.offset))
-      throw violation(this.#name, 'piece', 'has the wrong length');
+      throw invalidMessage(this.#name, 'piece', 'has the wrong length');
     this.into.set(piece, this.offset);
     this.#hash.update(piece);
     this.offset += piece.length;
@@ -43,10 +38,6 @@ export class Download {
   hasDigest(digest: string): boolean {
     return this.#hash.digest('hex') === digest;
   }
-}
-
-export function violation(message: string, field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message, field, problem });
 }
 
 /** Repeats an attempt after a broken or stalled stream, up to `MAX_TRIES` times and while `mayRetry` allows it. */
@@ -68,7 +59,7 @@ export async function withRetries<T>(
 
 /** Sends one request, and yields the responses until the stream ends. Throws STREAM_CLOSED or TIMED_OUT. */
 export async function* responsesTo(
-  { network, clock }: DownloadComponents,
+  { network, clock }: NetworkAndClock,
   to: { readonly source: PeerName; readonly protocol: string; readonly maxMessageBytes: number },
   request: Uint8Array,
 ): AsyncGenerator<Uint8Array> {
@@ -107,8 +98,7 @@ export async function withStallTimeout<T>(clock: Clock, channel: Channel, step: 
   } catch (error) {
     if (!stalled) throw error;
     const waitedFor = `peer ${channel.remote} during a snapshot transfer`;
-    const hint = 'check whether that peer or its link is overloaded';
-    throw new MurmurError({ code: 'TIMED_OUT', waitedFor, timeoutMs: STALL_TIMEOUT_MS, hint });
+    throw timedOut(waitedFor, STALL_TIMEOUT_MS, 'check whether that peer or its link is overloaded');
   } finally {
     cancel();
   }

@@ -1,5 +1,6 @@
 import type { PeerName } from '../src/sum/origin.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { invalidMessage, MurmurError } from '../src/support/errors.ts';
+import type { Clock } from '../src/system/clock.ts';
 import type { BytesByKind } from './traffic.ts';
 
 /** An ordered, bidirectional stream of messages between two peers. */
@@ -111,11 +112,27 @@ export const MAX_GOSSIP_BYTES = 2 ** 16;
  */
 export const MIN_PROGRESS_BYTES = 256;
 
+/** What anything that talks to other peers needs. A simulation replaces both. */
+export interface NetworkAndClock {
+  readonly network: Network;
+  readonly clock: Clock;
+}
+
 /** Throws MESSAGE_INVALID if `data` is too large to gossip. Receivers would drop both the message and its sender. */
 export function assertGossipBound(data: Uint8Array): void {
   if (data.byteLength <= MAX_GOSSIP_BYTES) return;
   const problem = `${data.byteLength} bytes exceeds the limit of ${MAX_GOSSIP_BYTES}`;
-  throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'gossip', field: 'length', problem });
+  throw invalidMessage('gossip', 'length', problem);
+}
+
+/** Sends the only message of a channel, and closes it. A requester that has disconnected needs no answer. */
+export async function answerOnce(channel: Channel, message: Uint8Array): Promise<void> {
+  try {
+    await channel.send(message);
+    await channel.close();
+  } catch {
+    channel.abort();
+  }
 }
 
 /** Creates the error for a channel or connection that has been closed or lost. */
@@ -126,5 +143,5 @@ export function streamClosed(peer: PeerName, problem: string): MurmurError {
 /** Creates the error for an oversized message. `bytes` is a lower bound, as the length may be only partly read. */
 export function messageTooLong(bytes: number, maxMessageBytes: number): MurmurError {
   const problem = `at least ${bytes} bytes, which exceeds the limit of ${maxMessageBytes}`;
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'channel message', field: 'length', problem });
+  return invalidMessage('channel message', 'length', problem);
 }

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { interned, type OriginKey } from '../src/sum/origin.ts';
 import { MAX_TOTAL } from '../src/sum/version-vector.ts';
-import { MurmurError } from '../src/support/errors.ts';
+import { invalidMessage } from '../src/support/errors.ts';
 import { unpackTuple } from './flat-tuple.ts';
 
 /** Maximum length of a peer name. libp2p peer IDs have 52 characters for Ed25519 keys and 46 for RSA keys. */
@@ -22,18 +22,15 @@ export function decodeTuple<T>(
   maxBytes: number,
   maxTokens = maxBytes,
 ): T {
-  if (bytes.length > maxBytes) throw invalid(message, 'body', `${bytes.length} bytes exceeds the limit of ${maxBytes}`);
+  if (bytes.length > maxBytes)
+    throw invalidMessage(message, 'body', `${bytes.length} bytes exceeds the limit of ${maxBytes}`);
   const value = unpackTuple(bytes, maxTokens);
-  if (value === null) throw invalid(message, 'body', 'is not a valid msgpack tuple');
+  if (value === null) throw invalidMessage(message, 'body', 'is not a valid msgpack tuple');
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0]!;
   const field = issue.path.length > 0 ? `[${issue.path.join('][')}]` : 'body';
-  throw invalid(message, field, issue.message);
-}
-
-function invalid(message: string, field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message, field, problem });
+  throw invalidMessage(message, field, issue.message);
 }
 
 // Schemas for fields that several messages share.

@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { stateError } from '../../peer/checkpoint/checkpoint-store.ts';
 import { DEFAULT_CHECKPOINT_SECONDS } from '../../peer/engine/checkpointer.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { MurmurError, stateError } from '../../src/support/errors.ts';
 import type { Responses } from '../process/messages.ts';
 import { DataRecord } from './data-record.ts';
 import { type LoopTensor, sizeOf } from './loop-tensors.ts';

@@ -1,7 +1,6 @@
 import { MAX_SCORE_NAME_LENGTH, MAX_SCORES } from '../../protocols/evaluation/messages.ts';
-import { describeTensor, type LoopModel } from './loop-model.ts';
-import type { SidecarLink } from './sidecar-client.ts';
-import type { TensorTransfer } from './tensor-transfer.ts';
+import { describeTensor } from './loop-model.ts';
+import type { SwarmParts } from './swarm-parts.ts';
 
 export interface EvaluateOptions {
   /** The number of this peer's validation samples. Defaults to 1. With 0, the function is not called. */
@@ -20,13 +19,7 @@ export interface PooledScores {
 
 export type ScoreFunction = () => PooledScores['scores'] | Promise<PooledScores['scores']>;
 
-interface EvaluationParts {
-  readonly client: SidecarLink;
-  readonly transfer: TensorTransfer;
-  readonly model: LoopModel;
-  readonly keepsBest: boolean;
-}
-
+type EvaluationParts = Pick<SwarmParts, 'client' | 'transfer' | 'model' | 'keepsBest'>;
 type EvaluationRequest = EvaluateOptions & { readonly steps: number; readonly progress: number };
 type Evaluated = PooledScores & { readonly progress: number; readonly failure: { readonly error: unknown } | null };
 

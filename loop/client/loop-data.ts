@@ -1,5 +1,4 @@
-import { stateError } from '../../peer/checkpoint/checkpoint-store.ts';
-import { configError } from '../../src/support/errors.ts';
+import { configError, stateError } from '../../src/support/errors.ts';
 import type { Responses } from '../process/messages.ts';
 import type { LoopProgress } from './loop-progress.ts';
 import type { Membership } from './membership.ts';

@@ -1,4 +1,4 @@
-import { stateError } from '../../peer/checkpoint/checkpoint-store.ts';
+import { stateError } from '../../src/support/errors.ts';
 import { type TensorLike, upload, type Values, type VariableLike, variableValues } from './variable-values.ts';
 
 /** A `tf.Optimizer`. Its first weight is its number of steps. */

@@ -10,7 +10,7 @@ import { Interrupted } from '../../runner/compare/tasks.ts';
 import { gpuShare } from '../../runner/local/gpu-assignment.ts';
 import { visibleGpus } from '../../runner/local/machine-shares.ts';
 import { createFreshFolder, RunFolder, safeName } from '../../runner/local/run-folder.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { peerFailed } from '../../src/support/errors.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { type ReportedScript, reportScript, runScript } from '../run/run-script.ts';
 import { NO_OUTPUT, type ScriptComponents } from '../script/script-run.ts';
@@ -60,12 +60,7 @@ export function cachedScript(context: ScriptContext, scenario: ScriptScenario, l
       components.signal.throwIfAborted();
       const reported = await reportScript(ran, target);
       if (ran.failure !== undefined || ran.copies.some(({ exit }) => exit?.code !== 0))
-        throw new MurmurError({
-          code: 'PEER_FAILED',
-          peer: label,
-          problem: reported.problem!,
-          hint: 'the same command resumes the comparison',
-        });
+        throw peerFailed(label, reported.problem!, 'the same command resumes the comparison');
       const { hasOutputs, haveChanged, fingerprint } = inputs();
       const tookMs = systemClock.nowMs() - startMs;
       const record = recordSchema.parse({ learningRates: [], ...ran, hasOutputs, tookMs });

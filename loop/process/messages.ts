@@ -247,8 +247,8 @@ export interface LoopSummary {
   readonly warnings: readonly string[];
 }
 
-/** The response to each request. */
-export interface Responses {
+/** The response to each request. Those that are not listed are empty. */
+export interface Responses extends Readonly<Record<Request['op'], object>> {
   readonly open: {
     /** The path of the transfer buffer. The sidecar deletes the file at the next request. */
     readonly buffer: string;
@@ -261,12 +261,7 @@ export interface Responses {
     /** The names of the tensors in each region, in order. The `start` and `shared` regions hold those of `weights`. */
     readonly regions: Readonly<Record<'weights' | 'constants', readonly string[]>>;
   };
-  readonly upload: object;
-  readonly download: object;
-  readonly gradient: object;
   readonly collect: Collected;
-  readonly decline: object;
-  readonly step: object;
   readonly join: {
     readonly shard: number;
     readonly peers: number;
@@ -303,18 +298,11 @@ export interface Responses {
     /** `size` is that of the `variates` region to download, if there is a correction. */
     readonly variates: VariateOrders & { readonly size: number };
   };
-  readonly rate: object;
-  readonly load: object;
   /** `next` is null until the loop may sync again. */
   readonly settle: { readonly next: SyncPlan | null };
-  readonly map: object;
   readonly exchange: Responses['sync'] & { readonly collected: Collected };
   /** `next` is null after the last request. */
   readonly probe: { readonly next: ProbeRequest | null; readonly batches: number };
-  readonly log: object;
-  readonly warn: object;
-  readonly data: object;
-  readonly observe: object;
   /** The factor on a learning rate that is meant for the combined batch of all peers. */
   readonly scale: { readonly scale: number };
   /** See `LoopEvaluation.prepare`. */
@@ -322,7 +310,6 @@ export interface Responses {
   /** After an interruption, there is no model to download. */
   readonly meet: { readonly hasModel: boolean };
   readonly pool: Omit<Pooled, 'sites'> & { readonly shards: readonly number[]; readonly weight: number };
-  readonly stop: object;
   /** `buffers` names the tensors to upload as that region, after downloading those of `best`. */
   readonly end: { readonly buffers: readonly string[]; readonly best: readonly string[] };
   readonly finish: {

@@ -1,6 +1,6 @@
 /** Answers the requests on standard input with a peer on the real network. */
 import { createInterface } from 'node:readline';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { isFailure, type MurmurError, peerFailed } from '../../src/support/errors.ts';
 import { Timeout } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
@@ -127,5 +127,5 @@ async function rescueFrom(error: unknown, session: Session | null, clock: Clock)
     : 'no checkpoint was written, so save the model of the script, or join again to continue with the other peers';
   const cause = error instanceof RangeError ? 'the machine may be out of memory' : 'please report this as a bug';
   const problem = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  return new MurmurError({ code: 'PEER_FAILED', peer: 'process', problem, hint: `${recovery}; ${cause}` });
+  return peerFailed('process', problem, `${recovery}; ${cause}`);
 }

@@ -85,7 +85,7 @@ export class LoopStatusBoard {
 
   /** Call once this peer has joined. A late one has to agree only with the peers that it found running. */
   onJoined(): void {
-    const names = this.#node.members.live().map(({ name }) => name);
+    const names = this.#node.members.liveNames();
     this.mistakes.onJoined(this.hasMetRunningPeer ? names.filter((name) => !this.#seenWaiting.has(name)) : names);
   }
 

@@ -10,7 +10,7 @@ import { faultsOf } from '../../runner/simulator/faults.ts';
 import { virtualLinks } from '../../runner/simulator/virtual-links.ts';
 import { machinesOf, START_MS } from '../../src/config/simulation.ts';
 import { inlinePool } from '../../src/kernels/job-pool.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { isFailure, type MurmurError, timedOut } from '../../src/support/errors.ts';
 import { formatQuantity } from '../../src/support/format.ts';
 import { rejectOnAbort } from '../../src/support/linked-abort.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
@@ -223,10 +223,7 @@ export class ScriptSimulator {
     const leftMs = Math.max(this.#lastTurnMs, lastFaultMs) + timeoutMs - this.#clock.nowMs();
     const hint = 'all of them wait for a peer, so check that the faults restart it or heal the network';
     if (leftMs >= 1) this.#clock.after(leftMs, () => this.#watchForStall(timeoutMs));
-    else
-      this.#loops.fail(
-        new MurmurError({ code: 'TIMED_OUT', waitedFor: 'any simulated script to continue', timeoutMs, hint }),
-      );
+    else this.#loops.fail(timedOut('any simulated script to continue', timeoutMs, hint));
   }
 }
 

@@ -33,8 +33,7 @@ export class DeltaMemory {
   lease(length: number): Lease | undefined {
     if (length < MIN_WORDS || length > MAX_WORDS) return undefined;
     const size = 2 ** Math.ceil(Math.log2(length));
-    const free = this.#free.get(size) ?? [];
-    this.#free.set(size, free);
+    const free = this.#free.getOrInsert(size, []);
     const words = free.pop() ?? new Int32Array(this.#pool.allocate(Int32Array.BYTES_PER_ELEMENT * size));
     let users = 1;
     const release = () => {

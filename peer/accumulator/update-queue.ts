@@ -1,5 +1,5 @@
 import { entriesBefore, extentOf } from '../../src/codecs/gaps.ts';
-import { findNonzero, shiftEntries } from '../../src/kernels/vectors.ts';
+import { type Entries, findNonzero, shiftEntries } from '../../src/kernels/vectors.ts';
 import { chunksOf, intersects, type Range } from '../../src/sum/delta.ts';
 import { countBelow } from '../../src/support/count-below.ts';
 import type { LeasedDelta } from './delta-memory.ts';
@@ -21,10 +21,7 @@ export interface SparseUpdate extends LeasedDelta {
 }
 
 /** Output buffers for queued updates that are summed by position. The values are in fixed-point units. */
-export interface EntrySums {
-  readonly positions: Uint32Array;
-  readonly values: Float32Array;
-}
+export type EntrySums = Entries;
 
 /**
  * The updates that are in the shared sum, but not yet in the loop's weights. If an update does not fit in the queue, it

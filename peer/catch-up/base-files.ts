@@ -1,11 +1,11 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import { isFailure } from '../../src/support/errors.ts';
+import { isFailure, stateError } from '../../src/support/errors.ts';
 import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { SplitBase } from '../accumulator/vectors/split-base.ts';
 import { invalidCheckpoint } from '../checkpoint/checkpoint.ts';
-import { type CheckpointStore, stateError } from '../checkpoint/checkpoint-store.ts';
+import type { CheckpointStore } from '../checkpoint/checkpoint-store.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import { encodeBase, openBase } from './base-format.ts';
 

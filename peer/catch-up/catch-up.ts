@@ -1,4 +1,4 @@
-import type { Network } from '../../protocols/network.ts';
+import type { NetworkAndClock } from '../../protocols/network.ts';
 import { maxSnapshotBytes } from '../../protocols/snapshot/constants.ts';
 import {
   type FetchedSnapshot,
@@ -12,7 +12,7 @@ import type { UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import { isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { firstNotified, Notifier, Timeout } from '../../src/support/notifier.ts';
-import { type Clock, sleep } from '../../src/system/clock.ts';
+import { sleep } from '../../src/system/clock.ts';
 import type { AccumulatorHost } from '../accumulator/accumulator-host.ts';
 import type { Drift } from '../accumulator/update-frames.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
@@ -41,9 +41,7 @@ export const SNAPSHOT_RETRY_MS = 3_000;
 /** During shutdown, both delays are divided by this, so that several requests fit within the drain timeout. */
 const SHUTDOWN_SPEEDUP = 4;
 
-export interface CatchUpComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface CatchUpComponents extends NetworkAndClock {
   readonly accumulator: Pick<AccumulatorHost, 'adopt'>;
   /** Provides the storage for a downloaded snapshot. Defaults to memory. */
   readonly allocate?: SnapshotFetchInit['allocate'];

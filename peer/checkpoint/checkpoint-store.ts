@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { isFailure, MurmurError, stateError } from '../../src/support/errors.ts';
 import { contentOfFile, type ReadableBytes } from '../../src/support/spool.ts';
 import type { Disk } from '../../src/system/disk.ts';
 
@@ -40,11 +40,6 @@ export function checkpointFile(disk: Disk, folder: string, name = 'checkpoint'):
       return bytes;
     },
   };
-}
-
-/** Creates the error for a state folder or file that cannot be used. */
-export function stateError(path: string, problem: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'STATE_UNUSABLE', path, problem, hint });
 }
 
 /** Creates the error for a checkpoint that could not be written, and that no other will follow. */

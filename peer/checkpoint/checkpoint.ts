@@ -4,7 +4,7 @@ import type { DataLedger } from '../../protocols/status/data-ledger.ts';
 import { type Description, MAX_DESCRIPTION_BYTES } from '../../protocols/tensors/messages.ts';
 import { areFinite } from '../../src/sum/fixed-point.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, type MurmurError } from '../../src/support/errors.ts';
 import type { SlicedTask } from '../../src/support/sliced-task.ts';
 import { PIECE_BYTES, type ReadableBytes } from '../../src/support/spool.ts';
 import type { SavedAbsences } from '../membership/site-absences.ts';
@@ -108,5 +108,5 @@ export function* readFloats(field: string, section: ReadableBytes, vectors: read
 }
 
 export function invalidCheckpoint(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'checkpoint', field, problem });
+  return invalidMessage('checkpoint', field, problem);
 }

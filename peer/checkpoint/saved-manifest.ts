@@ -7,8 +7,8 @@ import {
   manifestSections,
   type RunDescription,
 } from '../../src/config/run-identity.ts';
+import { stateError } from '../../src/support/errors.ts';
 import { invalidCheckpoint, type SavedRun } from './checkpoint.ts';
-import { stateError } from './checkpoint-store.ts';
 
 /** These sections determine only when a run evaluates and stops, so they may change on resume. */
 const CHANGEABLE: readonly ManifestSection[] = ['limits', 'target', 'evaluation'];

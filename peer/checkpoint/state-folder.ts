@@ -1,7 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { isFailure, type MurmurError } from '../../src/support/errors.ts';
+import { isFailure, type MurmurError, stateError } from '../../src/support/errors.ts';
 import { formatBytes } from '../../src/support/format.ts';
 import { type Disk, DRAFT_PREFIX } from '../../src/system/disk.ts';
 import type { Holder } from '../../src/system/file-lock.ts';
@@ -9,7 +9,7 @@ import { FileLock, LOCK_POLL_MS } from '../../src/system/file-lock.ts';
 import { makePrivateFolder, privateDisk } from '../../src/system/private-files.ts';
 import { requireSpace } from '../../src/system/reserved-space.ts';
 import { explainWriteError } from '../../src/system/write-errors.ts';
-import { type CheckpointStore, checkpointFile, stateError, withStateErrors } from './checkpoint-store.ts';
+import { type CheckpointStore, checkpointFile, withStateErrors } from './checkpoint-store.ts';
 
 /** A generous limit. A private key takes about 70 bytes. */
 const MAX_KEY_BYTES = 4096;

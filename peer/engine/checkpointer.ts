@@ -1,7 +1,7 @@
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
 import { type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import { isFailure, type MurmurError } from '../../src/support/errors.ts';
+import { isFailure, type MurmurError, stateError } from '../../src/support/errors.ts';
 import { runInSlices } from '../../src/support/sliced-task.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
@@ -10,12 +10,7 @@ import { BaseFiles } from '../catch-up/base-files.ts';
 import type { SplitBases } from '../catch-up/split-bases.ts';
 import { type CheckpointHead, invalidCheckpoint, maxCheckpointBytes, type SavedRun } from '../checkpoint/checkpoint.ts';
 import { openCheckpoint, verifyCheckpoint } from '../checkpoint/checkpoint-format.ts';
-import {
-  type CheckpointStore,
-  type EncodedCheckpoint,
-  lastCheckpointError,
-  stateError,
-} from '../checkpoint/checkpoint-store.ts';
+import { type CheckpointStore, type EncodedCheckpoint, lastCheckpointError } from '../checkpoint/checkpoint-store.ts';
 import type { DataAccount } from '../data/data-account.ts';
 import type { EventReporter } from '../events/event-reporter.ts';
 import type { OwnShard } from '../membership/shard-assignment.ts';

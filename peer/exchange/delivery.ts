@@ -1,9 +1,8 @@
-import type { Network } from '../../protocols/network.ts';
+import type { NetworkAndClock } from '../../protocols/network.ts';
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import type { SwarmConfig } from '../../src/config/swarm-config.ts';
 import type { Identity } from '../../src/sum/identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/system/clock.ts';
 import type { ArrivedFrame } from '../accumulator/update-frames.ts';
 import type { CatchUp } from '../catch-up/catch-up.ts';
 import type { Feeds } from '../feeds/feeds.ts';
@@ -27,10 +26,8 @@ export interface Delivery {
   stop?(): void;
 }
 
-export interface DeliveryComponents {
+export interface DeliveryComponents extends NetworkAndClock {
   readonly config: SwarmConfig;
-  readonly network: Network;
-  readonly clock: Clock;
   readonly members: Members;
   readonly identity: Identity;
   readonly swarm: SwarmClock;

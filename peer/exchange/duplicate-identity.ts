@@ -1,4 +1,4 @@
-import { MurmurError } from '../../src/support/errors.ts';
+import { type MurmurError, stateError } from '../../src/support/errors.ts';
 
 /**
  * The allowance for clock skew. An update published this long after startup cannot come from an earlier process of this
@@ -36,5 +36,5 @@ export class DuplicateDetector {
 export function duplicateFailure(place = '--state'): MurmurError {
   const problem = "another process is running with a copy of this peer's identity key";
   const hint = 'give each peer its own --state folder, and use an empty folder for a new peer';
-  return new MurmurError({ code: 'STATE_UNUSABLE', path: place, problem, hint });
+  return stateError(place, problem, hint);
 }

@@ -7,10 +7,9 @@ import { abortWhen, firstNotified, Notifier, Timeout } from '../../src/support/n
 import type { Clock } from '../../src/system/clock.ts';
 import { whileLive } from '../membership/failure-detector.ts';
 import type { Members } from '../membership/members.ts';
-import { FeedRunner, type FeedRunnerInit } from './feed-runner.ts';
+import { type FeedComponents, FeedRunner, type FeedRunnerInit } from './feed-runner.ts';
 import type { Feeds } from './feeds.ts';
 import { ForwardedRoutes } from './forwarded-routes.ts';
-import type { Inbox } from './inbox.ts';
 
 /** The delay before reopening a failed feed. */
 const RETRY_MS = 500;
@@ -43,7 +42,7 @@ export class DirectFeeds implements Feeds {
   #timesHeld = 0;
   readonly #released = new Notifier();
 
-  constructor(components: { network: Network; clock: Clock; members: Members; inbox: Inbox }, init: FeedRunnerInit) {
+  constructor(components: FeedComponents, init: FeedRunnerInit) {
     this.#network = components.network;
     this.#clock = components.clock;
     this.#members = components.members;
@@ -154,23 +153,20 @@ export class DirectFeeds implements Feeds {
   async #feed(owner: PeerName, source: PeerName): Promise<{ failed: boolean; hasDelivered: boolean; held: boolean }> {
     let hasDelivered = false;
     const end = whileLive(this.#members, source, this.#stop.signal);
-    const { signal } = end;
     this.#open.set(end, source);
     const holds = this.#timesHeld;
     const onCaughtUp = () => {
-      if (source !== owner && !this.#members.isLive(owner)) return end.abort();
-      if (signal.aborted) return;
-      this.#caughtUp.add(owner);
-      this.#members.changes.notify();
+      if (source !== owner && !this.#members.isLive(owner)) end.abort();
+      else this.#onCaughtUp(owner, end);
     };
-    const mayRest = source === owner;
+    const mayIdle = source === owner;
     const isOutdated = () => this.#hasBetterSource(owner, source);
     void abortWhen(isOutdated, this.#members.changes, end);
     const onUpdates = () => {
       hasDelivered = true;
       if (isOutdated()) end.abort();
     };
-    const failed = await this.#runner.run({ source, scope: [owner], mayIdle: mayRest, onCaughtUp, onUpdates }, end);
+    const failed = await this.#runner.run({ source, scope: [owner], mayIdle, onCaughtUp, onUpdates }, end);
     this.#open.delete(end);
     end.abort();
     return { failed, hasDelivered, held: this.#timesHeld > holds };
@@ -186,11 +182,7 @@ export class DirectFeeds implements Feeds {
       return routes.forwarderOf(owner) !== source;
     };
     void abortWhen(isOutdated, this.#members.changes, end);
-    const onCaughtUp = () => {
-      if (end.signal.aborted) return;
-      this.#caughtUp.add(owner);
-      this.#members.changes.notify();
-    };
+    const onCaughtUp = () => this.#onCaughtUp(owner, end);
     const onTooFarBehind = (origin: OriginKey, _source: PeerName, floor: number) => {
       routes.onGap(owner, origin, floor);
       end.abort();
@@ -200,6 +192,12 @@ export class DirectFeeds implements Feeds {
     if (!end.signal.aborted) routes.onFailed(owner);
     this.#open.delete(end);
     end.abort();
+  }
+
+  #onCaughtUp(owner: PeerName, end: AbortController): void {
+    if (end.signal.aborted) return;
+    this.#caughtUp.add(owner);
+    this.#members.changes.notify();
   }
 
   #hasBetterSource(owner: PeerName, source: PeerName): boolean {

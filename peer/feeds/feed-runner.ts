@@ -1,11 +1,11 @@
-import { MIN_PROGRESS_BYTES, type Network } from '../../protocols/network.ts';
+import { MIN_PROGRESS_BYTES, type NetworkAndClock } from '../../protocols/network.ts';
 import { maxFrameBytes, maxSourceMessageBytes } from '../../protocols/updates/constants.ts';
 import type { Scope } from '../../protocols/updates/scope.ts';
 import { UpdateFeed, type UpdateFeedInit } from '../../protocols/updates/update-feed.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { type Clock, sleep } from '../../src/system/clock.ts';
+import { sleep } from '../../src/system/clock.ts';
 import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import type { Members } from '../membership/members.ts';
 import type { Inbox } from './inbox.ts';
@@ -47,16 +47,19 @@ export interface FeedRun {
   readonly onTooFarBehind?: FeedRunnerInit['onTooFarBehind'];
 }
 
+export interface FeedComponents extends NetworkAndClock {
+  readonly members: Members;
+  readonly inbox: Inbox;
+}
+
 /** Runs feeds and delivers their frames to the inbox. */
 export class FeedRunner {
-  readonly #components: { readonly network: Network; readonly clock: Clock; readonly members: Members };
-  readonly #inbox: Inbox;
+  readonly #components: FeedComponents;
   readonly #init: FeedRunnerInit;
   readonly #open = new Set<UpdateFeed>();
 
-  constructor(components: { network: Network; clock: Clock; members: Members; inbox: Inbox }, init: FeedRunnerInit) {
+  constructor(components: FeedComponents, init: FeedRunnerInit) {
     this.#components = components;
-    this.#inbox = components.inbox;
     this.#init = init;
   }
 
@@ -65,7 +68,7 @@ export class FeedRunner {
    * true if the feed failed.
    */
   async run(
-    { source, scope, mayIdle: mayRest, onCaughtUp, onUpdates, onTooFarBehind = this.#init.onTooFarBehind }: FeedRun,
+    { source, scope, mayIdle, onCaughtUp, onUpdates, onTooFarBehind = this.#init.onTooFarBehind }: FeedRun,
     end: AbortController,
   ): Promise<boolean> {
     const { signal } = end;
@@ -82,9 +85,9 @@ export class FeedRunner {
       sendsReceipts,
       pause: this.#init.pause,
       prepare: this.#init.prepare,
-      arrived: this.#inbox.arrived,
+      arrived: this.#components.inbox.arrived,
       receive: (origin, frame, from) => {
-        hasNews = this.#inbox.accept(origin, frame, from) || hasNews;
+        hasNews = this.#components.inbox.accept(origin, frame, from) || hasNews;
       },
       onReceived: () => {
         if (hasNews) lastUpdateMs = clock.nowMs();
@@ -95,7 +98,7 @@ export class FeedRunner {
       onCaughtUp,
       onTooFarBehind: (origin, floor) => signal.aborted || onTooFarBehind(origin, source, floor),
     });
-    if (!mayRest) void this.#endIdle(end, feed, () => lastUpdateMs);
+    if (!mayIdle) void this.#endIdle(end, feed, () => lastUpdateMs);
     const tasks = this.#watchArrival(feed);
     this.#open.add(feed);
     try {

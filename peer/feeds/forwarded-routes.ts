@@ -1,30 +1,20 @@
 import { FORWARD_TIMEOUT_MS } from '../../protocols/forward/messages.ts';
-import type { Network } from '../../protocols/network.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/system/clock.ts';
-import type { Members } from '../membership/members.ts';
-import type { Inbox } from './inbox.ts';
+import type { FeedComponents } from './feed-runner.ts';
 
 /** How long a forwarder is avoided after its feed has failed. */
 const AVOID_MS = 10_000;
 
-export interface ForwardedRoutesComponents {
-  readonly network: Network;
-  readonly clock: Clock;
-  readonly members: Members;
-  readonly inbox: Inbox;
-}
-
 /** Decides whether to take a peer's updates from the forwarder that it has named. */
 export class ForwardedRoutes {
-  readonly #components: ForwardedRoutesComponents;
+  readonly #components: FeedComponents;
   readonly #avoidedUntilMs = new Map<PeerName, number>();
   /** For each owner, where the forwarder's log begins, if that is beyond what this peer had. */
   readonly #gaps = new Map<PeerName, { readonly origin: OriginKey; readonly floor: number }>();
   /** For each owner that has announced updates that this peer lacks, the count that this peer has been stuck at. */
   readonly #stalls = new Map<PeerName, { readonly count: number; readonly sinceMs: number }>();
 
-  constructor(components: ForwardedRoutesComponents) {
+  constructor(components: FeedComponents) {
     this.#components = components;
   }
 

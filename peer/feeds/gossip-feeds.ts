@@ -230,11 +230,8 @@ export class GossipFeeds implements Feeds {
         feed.hasDelivered = true;
         feed.lastUpdateMs = this.#clock.nowMs();
       };
-      const mayRest = feed !== this.#repairFeed;
-      await this.#runner.run(
-        { source, scope, mayIdle: mayRest, onCaughtUp: () => this.#onCaughtUp(feed), onUpdates },
-        end,
-      );
+      const mayIdle = feed !== this.#repairFeed;
+      await this.#runner.run({ source, scope, mayIdle, onCaughtUp: () => this.#onCaughtUp(feed), onUpdates }, end);
       if (!end.signal.aborted) this.#avoidedUntilMs.set(source, this.#clock.nowMs() + RETRY_MS);
     }
     this.#feeds.delete(feed);

@@ -7,7 +7,7 @@ import type { Identity } from '../../src/sum/identity.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, type MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { ArrivedFrame } from '../accumulator/update-frames.ts';
@@ -50,10 +50,7 @@ export class Inbox {
   acceptedBytes = 0;
   /** The number of frames that were accepted from feeds, and how many of them came through another peer than their author. */
   readonly deliveries = { received: 0, relayed: 0 };
-  readonly #clock: Clock;
-  readonly #log: UpdateLog;
-  readonly #identity: Identity;
-  readonly #reader: UpdateReader;
+  readonly #components: InboxComponents;
   readonly #init: InboxInit;
   #origins = 0;
   readonly #incarnations = new Map<PeerName, number>();
@@ -62,10 +59,7 @@ export class Inbox {
   readonly #feeds = new Set<UpdateFeed>();
 
   constructor(components: InboxComponents, init: InboxInit) {
-    this.#clock = components.clock;
-    this.#log = components.log;
-    this.#identity = components.identity;
-    this.#reader = components.reader;
+    this.#components = components;
     this.#init = init;
   }
 
@@ -80,14 +74,14 @@ export class Inbox {
    * because the relaying peer is not at fault.
    */
   accept(origin: OriginKey, message: Uint8Array, feed: UpdateFeed): boolean {
-    const { frame, entry } = this.#reader.read(origin, message, this.#clock.nowMs());
+    const { frame, entry } = this.#components.reader.read(origin, message, this.#components.clock.nowMs());
     const order = this.arrived.classify(origin, frame.from, frame.to);
     if (order === 'covered' || this.#isBeyondIncarnations(origin)) {
       feed.consumed(origin, message.length);
       return false;
     }
     if (order !== 'next') throw outOfOrder(`is out of order (${order})`);
-    if (origin === this.#identity.origin) throw outOfOrder('is beyond what this peer itself has published');
+    if (origin === this.#components.identity.origin) throw outOfOrder('is beyond what this peer itself has published');
     if (this.arrived.get(origin) === 0) this.#countOrigin(peerOf(origin));
     this.#keep(entry);
     this.deliveries.received++;
@@ -106,7 +100,7 @@ export class Inbox {
     const entry = entryOf(origin, frame);
     if (frame.from === 0) this.#countOrigin(peerOf(origin));
     this.arrived.advance(origin, entry.to);
-    this.#log.restart(origin, entry.to);
+    this.#components.log.restart(origin, entry.to);
     this.acceptedBytes += entry.bytes.length;
     this.#queue.push({ entry, times: frame, feed: null });
     this.#init.onArrival(origin, frame, entry.bytes.length);
@@ -126,7 +120,7 @@ export class Inbox {
 
   /** Removes this peer's own frames from the log, so that no other peer can get them. */
   forgetOwn(origin: OriginKey): void {
-    this.#log.evict(origin);
+    this.#components.log.evict(origin);
   }
 
   /**
@@ -136,9 +130,9 @@ export class Inbox {
   rebase(vector: readonly (readonly [OriginKey, number])[]): void {
     const after = new VersionVector(vector);
     for (const [origin, sequence] of this.arrived.entries()) {
-      if (after.get(origin) < sequence) this.#log.forget(origin, after.get(origin));
+      if (after.get(origin) < sequence) this.#components.log.forget(origin, after.get(origin));
     }
-    for (const [origin, sequence] of vector) this.#log.restart(origin, sequence);
+    for (const [origin, sequence] of vector) this.#components.log.restart(origin, sequence);
     this.arrived.replace(vector);
     this.taken.replace(vector);
     this.#queue = [];
@@ -186,7 +180,7 @@ export class Inbox {
   #keep(entry: LogEntry): void {
     this.arrived.advance(entry.origin, entry.to);
     this.acceptedBytes += entry.bytes.length;
-    this.#log.append(entry);
+    this.#components.log.append(entry);
   }
 }
 
@@ -195,5 +189,5 @@ function entryOf(origin: OriginKey, frame: Frame): LogEntry {
 }
 
 function outOfOrder(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'frame', field: 'sequence', problem });
+  return invalidMessage('frame', 'sequence', problem);
 }

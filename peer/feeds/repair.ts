@@ -69,10 +69,7 @@ export class Repair {
   readonly more = new Notifier();
   /** Whether any peer under repair is known to have published updates that this peer lacks. */
   isLacking = false;
-  readonly #clock: Clock;
-  readonly #members: Members;
-  readonly #inbox: Inbox;
-  readonly #delays: Pick<DelayMeter, 'delayMs'>;
+  readonly #components: RepairComponents;
   readonly #self: PeerName;
   readonly #followed = new Set<PeerName>();
   readonly #names = new Set<PeerName>();
@@ -80,16 +77,13 @@ export class Repair {
   readonly #claims = new Map<OriginKey, Claim>();
 
   constructor(components: RepairComponents, self: PeerName) {
-    this.#clock = components.clock;
-    this.#members = components.members;
-    this.#inbox = components.inbox;
-    this.#delays = components.delays;
+    this.#components = components;
     this.#self = self;
   }
 
   /** How long a source may deliver nothing, although updates exist, before it is considered faulty. */
   get timeoutMs(): number {
-    return Math.min(MAX_STARVED_MS, Math.max(STARVED_MS, STARVED_DELAYS * this.#delays.delayMs));
+    return Math.min(MAX_STARVED_MS, Math.max(STARVED_MS, STARVED_DELAYS * this.#components.delays.delayMs));
   }
 
   /** Requests the updates of `name` through repair until that peer becomes a member. */
@@ -100,10 +94,10 @@ export class Repair {
   /** Records that another peer has updates from `origin` up to `sequence` that this peer lacks. */
   recordClaim(origin: OriginKey, sequence: number): void {
     const name = peerOf(origin);
-    if (this.#members.get(name) === undefined) this.follow(name);
+    if (this.#components.members.get(name) === undefined) this.follow(name);
     const known = this.#claims.get(origin);
     if (known === undefined && this.#claims.size >= MAX_CLAIMS) return;
-    const untilMs = this.#clock.nowMs() + CLAIM_MS;
+    const untilMs = this.#components.clock.nowMs() + CLAIM_MS;
     this.#claims.set(origin, { sequence: Math.max(sequence, known?.sequence ?? 0), untilMs });
     // Wake the repair loop, which may have backed off.
     if (known === undefined && this.#names.has(name)) this.more.notify();
@@ -111,11 +105,17 @@ export class Repair {
 
   /** Marks a live peer as starved immediately, because its relay can no longer deliver its updates. */
   starve(name: PeerName): void {
-    const status = this.#members.get(name)?.status ?? null;
+    const status = this.#components.members.get(name)?.status ?? null;
     if (status === null) return;
     const { origin, published } = status;
     const known = this.#shortageOf(name, origin);
-    const shortage = known ?? { origin, arrived: 0, sinceMs: this.#clock.nowMs(), wanted: null, suppliedMs: null };
+    const shortage = known ?? {
+      origin,
+      arrived: 0,
+      sinceMs: this.#components.clock.nowMs(),
+      wanted: null,
+      suppliedMs: null,
+    };
     shortage.wanted ??= published;
     this.#shortages.set(name, shortage);
   }
@@ -141,12 +141,12 @@ export class Repair {
     const claimed = this.#claimed();
     this.isLacking = false;
     for (const name of this.#followed) {
-      if (this.#members.get(name) !== undefined) continue;
+      if (this.#components.members.get(name) !== undefined) continue;
       this.#names.add(name);
       this.isLacking ||= claimed.has(name);
     }
-    for (const { name, place, live, status } of this.#members.all()) {
-      const arrived = status === null ? 0 : this.#inbox.arrived.get(status.origin);
+    for (const { name, place, live, status } of this.#components.members.all()) {
+      const arrived = status === null ? 0 : this.#components.inbox.arrived.get(status.origin);
       const lacks = arrived < (status?.published ?? 0) || claimed.has(name);
       // A peer that left gracefully needs no repair if all its updates have arrived, unless it was already under
       // repair.
@@ -167,11 +167,11 @@ export class Repair {
    * Returns the peers with unmet claims. Ignores the current origin of a live peer, whose own status is authoritative.
    */
   #claimed(): Set<PeerName> {
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#components.clock.nowMs();
     const names = new Set<PeerName>();
     for (const [origin, { sequence, untilMs }] of this.#claims) {
-      const { live, status } = this.#members.get(peerOf(origin)) ?? {};
-      if (this.#inbox.arrived.get(origin) >= sequence || untilMs <= nowMs) this.#claims.delete(origin);
+      const { live, status } = this.#components.members.get(peerOf(origin)) ?? {};
+      if (this.#components.inbox.arrived.get(origin) >= sequence || untilMs <= nowMs) this.#claims.delete(origin);
       else if (!live || (status && status.origin !== origin)) names.add(peerOf(origin));
     }
     return names;
@@ -185,7 +185,7 @@ export class Repair {
   /** Updates the shortage of a live peer, and returns whether that peer is starved. */
   #starves(name: PeerName, status: Status, arrived: number, onStarved: (name: PeerName) => void): boolean {
     const { origin, published } = status;
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#components.clock.nowMs();
     const shortage = this.#shortageOf(name, origin);
     if (shortage !== undefined && shortage.wanted !== null) {
       shortage.suppliedMs = arrived >= shortage.wanted ? (shortage.suppliedMs ?? nowMs) : null;

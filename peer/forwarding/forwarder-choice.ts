@@ -5,11 +5,11 @@ import {
   FORWARD_TIMEOUT_MS,
   MAX_OFFER_BYTES,
 } from '../../protocols/forward/messages.ts';
-import type { Channel, Network } from '../../protocols/network.ts';
+import type { Channel, NetworkAndClock } from '../../protocols/network.ts';
 import { isOf, type PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { MovingMedian } from '../../src/support/moving-median.ts';
-import { type Clock, sleep } from '../../src/system/clock.ts';
+import { sleep } from '../../src/system/clock.ts';
 import type { Exchange } from '../exchange/exchange.ts';
 import { byCapacity } from '../membership/member.ts';
 import type { Members } from '../membership/members.ts';
@@ -38,9 +38,7 @@ const FINAL_OFFERS = 5;
 const FIRST_RETRY_MS = 5_000;
 const MAX_RETRY_MS = 300_000;
 
-export interface ForwarderChoiceComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface ForwarderChoiceComponents extends NetworkAndClock {
   readonly members: Members;
   readonly exchange: Exchange;
   readonly planner: RoundPlanner;

@@ -7,20 +7,18 @@ import {
   MAX_REQUEST_BYTES,
   OFFER_INTERVAL_MS,
 } from '../../protocols/forward/messages.ts';
-import type { Channel, Network } from '../../protocols/network.ts';
+import type { Channel, NetworkAndClock } from '../../protocols/network.ts';
 import type { UpdateSource } from '../../protocols/updates/update-source.ts';
 import { isOf, type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
-import { type Clock, sleep } from '../../src/system/clock.ts';
+import { sleep } from '../../src/system/clock.ts';
 import { LinkEstimate } from '../planner/link-estimate.ts';
 import { BUDGET_SHARE, LINK_SHARE } from '../planner/round-plan.ts';
 
 /** Four swarms of the largest size that has the direct topology. */
 const MAX_PUBLISHERS = 64;
 
-export interface ForwarderComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface ForwarderComponents extends NetworkAndClock {
   readonly source: UpdateSource;
 }
 

@@ -1,5 +1,5 @@
 import type { ForwardRequest } from '../../protocols/forward/messages.ts';
-import type { Network } from '../../protocols/network.ts';
+import type { NetworkAndClock } from '../../protocols/network.ts';
 import { MAX_INCARNATIONS } from '../../protocols/updates/constants.ts';
 import { spanOf } from '../../protocols/updates/frame.ts';
 import { UpdateFeed } from '../../protocols/updates/update-feed.ts';
@@ -9,7 +9,6 @@ import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { UpdateLog } from '../../src/sum/update-log.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
-import type { Clock } from '../../src/system/clock.ts';
 import { Forwarder, type ForwarderInit } from './forwarder.ts';
 
 /** A subscriber that falls further behind than this turns to the publisher. It fits the memory of the smallest hosts. */
@@ -19,17 +18,13 @@ const MAX_FRAME_BYTES = 2 ** 24;
 
 /** Forwards updates on a dedicated relay, which belongs to no run and holds no model. */
 export class RelayForwarder {
-  readonly #components: { readonly network: Network; readonly clock: Clock };
+  readonly #components: NetworkAndClock;
   readonly #log = new UpdateLog(LOG_BYTES);
   readonly #source: UpdateSource;
   readonly #forwarder: Forwarder;
 
   /** The network's key is the only access control. */
-  constructor(
-    { network, clock }: { network: Network; clock: Clock },
-    budget: number,
-    onInvalid: ForwarderInit['onInvalid'],
-  ) {
+  constructor({ network, clock }: NetworkAndClock, budget: number, onInvalid: ForwarderInit['onInvalid']) {
     const identity = new Identity(network.self, () => 0n);
     const admits = () => true;
     this.#components = { network, clock };

@@ -82,7 +82,7 @@ export class EvaluationPlan {
     if (swarmSamples >= this.#nextSamples || this.#hasCompressionEnded(swarmSamples)) return true;
     const eager = swarmSamples - this.#lastSamples >= EAGER_SHARE * evaluationInterval(this.#config, swarmSamples);
     if (!eager || this.#counts(this.confirmedAtSamples, swarmSamples, FRESH_INTERVALS)) return false;
-    return some(members.all(), (member) => this.#confirms(member, swarmSamples, FRESH_INTERVALS));
+    return members.all().some((member) => this.#confirms(member, swarmSamples, FRESH_INTERVALS));
   }
 
   /**
@@ -163,7 +163,7 @@ export class EvaluationPlan {
       status !== null &&
       status.confirmedAtSamples !== null &&
       (status.state === 'finishing' || status.state === 'left');
-    const intervals = some(members.all(), isStopping) ? STOPPING_INTERVALS : FRESH_INTERVALS;
+    const intervals = members.all().some(isStopping) ? STOPPING_INTERVALS : FRESH_INTERVALS;
     let confirming = 0;
     let without = 0;
     for (const member of members.all()) {
@@ -173,7 +173,7 @@ export class EvaluationPlan {
     const own = this.#counts(this.confirmedAtSamples, swarmSamples, intervals) ? 1 : 0;
     // A slow peer's confirmation may be stale on arrival. Any confirmation lifts its veto, because the final vote follows.
     const isUnconfirmed = ({ live, status }: Member) => live && (status?.confirmedAtSamples ?? null) === null;
-    const isVetoed = this.#isUnanimous && (this.confirmedAtSamples === null || some(members.all(), isUnconfirmed));
+    const isVetoed = this.#isUnanimous && (this.confirmedAtSamples === null || members.all().some(isUnconfirmed));
     return !isVetoed && own + confirming > 1 - own + without;
   }
 
@@ -218,11 +218,6 @@ export class EvaluationPlan {
 function deviationOfOne({ metric, value }: Goal): number {
   const ofShare = Math.sqrt(Math.max(0, value * (1 - value)));
   return metric === 'accuracy' ? ofShare : Math.max(value, ofShare);
-}
-
-function some(members: Iterable<Member>, test: (member: Member) => boolean): boolean {
-  for (const member of members) if (test(member)) return true;
-  return false;
 }
 
 /**

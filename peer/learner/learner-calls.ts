@@ -18,18 +18,12 @@ export async function answerCall(runner: LearnerRunner, { method, argument }: Le
   return runner[method](argument as never);
 }
 
+type LargeFields = WeightChanges & StepsResult & Upload & SharedCopy & { optimizer: Uint8Array | Float32Array[] };
+
 /** Returns the large arrays in a call or in its result that the sender no longer needs, so that a thread can transfer them. */
 export function transferablesOf(method: LearnerMethod, value: unknown): ArrayBufferView[] {
   if (value instanceof Uint8Array) return [value];
-  const {
-    replaced,
-    upload,
-    values,
-    sum,
-    optimizer = [],
-  } = (value ?? {}) as Partial<
-    WeightChanges & StepsResult & Upload & SharedCopy & { optimizer: Uint8Array | Float32Array[] }
-  >;
+  const { replaced, upload, values, sum, optimizer = [] } = (value ?? {}) as Partial<LargeFields>;
   return [replaced?.values, upload?.values, method === 'readAll' ? values : undefined, sum, optimizer]
     .flat()
     .filter((each): each is Uint8Array => each?.buffer instanceof ArrayBuffer);

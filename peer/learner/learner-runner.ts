@@ -104,6 +104,12 @@ interface SavedLearner {
   readonly methods?: Uint8Array;
 }
 
+interface EvaluationRequest {
+  readonly shared: SharedCopy;
+  readonly scope: EvaluationScope;
+  readonly swarmSamples: number;
+}
+
 export interface LossRequest {
   readonly kind: keyof LossProbe;
   /** Whether to draw new minibatches. Otherwise the previous ones of this kind are used again. */
@@ -225,15 +231,7 @@ export class LearnerRunner {
     return this.#batches.get(kind)!(weights);
   }
 
-  async evaluate({
-    shared,
-    scope,
-    swarmSamples,
-  }: {
-    shared: SharedCopy;
-    scope: EvaluationScope;
-    swarmSamples: number;
-  }): Promise<Omit<ReplicaScores, 'fingerprintHolds'>> {
+  async evaluate({ shared, scope, swarmSamples }: EvaluationRequest): Promise<Omit<ReplicaScores, 'fingerprintHolds'>> {
     const startMs = this.#clock.nowMs();
     this.#shared = shared;
     const scores = await this.#learner.evaluate(scope, swarmSamples);

@@ -141,10 +141,8 @@ export class LearnerSync {
   }
 
   async #updateVariates(): Promise<void> {
-    const {
-      learner,
-      partitions: { variates },
-    } = this.#components;
+    const { learner, partitions } = this.#components;
+    const { variates } = partitions;
     if (variates === null) return;
     const { announce, correction } = variates.takeOrders();
     if (correction) this.#correction = { ranks: correction, values: variates.correction };

@@ -1,11 +1,11 @@
 import { setMaxListeners } from 'node:events';
-import type { Network } from '../../protocols/network.ts';
+import type { NetworkAndClock } from '../../protocols/network.ts';
 import { statusMaxIntervalMs } from '../../protocols/status/constants.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type FailureCode, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { linkedAbort } from '../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../src/support/notifier.ts';
-import { type Clock, sleep } from '../../src/system/clock.ts';
+import { sleep } from '../../src/system/clock.ts';
 import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { type EventReporter, MAX_LISTED_SHARDS } from '../events/event-reporter.ts';
 import type { Connector } from './connector.ts';
@@ -37,9 +37,7 @@ export const WAITING_MS = 10_000;
 /** After this long, a warning is reported for each peer that has joined but is not ready. */
 const LATE_MS = 30_000;
 
-export interface BootstrapComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface BootstrapComponents extends NetworkAndClock {
   readonly members: Members;
   readonly connector: Connector;
   readonly reporter: EventReporter;
@@ -64,11 +62,8 @@ export interface BootstrapInit {
 /** The startup sequence of a peer: connects to the swarm, then waits for the other peers to be ready. */
 export class Bootstrap {
   readonly #components: BootstrapComponents;
-  readonly #planned: number;
-  readonly #shard: () => number | null;
+  readonly #init: BootstrapInit;
   readonly #timeoutMs: number;
-  readonly #byGossip: boolean;
-  readonly #signal: AbortSignal;
   /** Time at which another peer was first seen training. */
   #trainingMs: number | null = null;
   /** The most recent error from dialing a join address. */
@@ -76,15 +71,12 @@ export class Bootstrap {
   /** Peers that have already been reported as late. */
   readonly #late = new Set<PeerName>();
 
-  constructor(components: BootstrapComponents, { planned, shard, byGossip, signal }: BootstrapInit) {
+  constructor(components: BootstrapComponents, init: BootstrapInit) {
     this.#components = components;
-    this.#planned = planned;
-    this.#shard = shard;
-    this.#timeoutMs = startupTimeoutMs(planned);
-    this.#byGossip = byGossip;
-    this.#signal = signal;
+    this.#init = init;
+    this.#timeoutMs = startupTimeoutMs(init.planned);
     // The dial of each join address adds a listener, and Node warns about more than ten.
-    setMaxListeners(0, signal);
+    setMaxListeners(0, init.signal);
   }
 
   /**
@@ -94,7 +86,7 @@ export class Bootstrap {
    */
   async join(addresses: readonly string[]): Promise<void> {
     const { clock, members } = this.#components;
-    const end = linkedAbort(this.#signal);
+    const end = linkedAbort(this.#init.signal);
     using timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
     using _reporting = this.#startReporting();
     const reaching = addresses.map((address) => this.#reach(address, end.signal));
@@ -122,7 +114,7 @@ export class Bootstrap {
    */
   async waitForPeers(ready: (caughtUp: boolean) => void): Promise<boolean> {
     const { clock, members, mayStart = () => true } = this.#components;
-    const signal = this.#signal;
+    const { signal } = this.#init;
     using timeout = new Timeout(clock, this.#timeoutMs, this.#components.arePeersStarting);
     using _reporting = this.#startReporting();
     // Add one abort listener up front instead of one per wait, because every status message ends a wait.
@@ -146,8 +138,8 @@ export class Bootstrap {
   async waitForRoutes(): Promise<void> {
     const { clock, members } = this.#components;
     using settled = new Timeout(clock, GOSSIP_SETTLING_MS);
-    while (!this.#signal.aborted && !settled.hasElapsed && !members.anyTrains())
-      await firstNotified([members.changes, settled], this.#signal);
+    while (!this.#init.signal.aborted && !settled.hasElapsed && !members.anyTrains())
+      await firstNotified([members.changes, settled], this.#init.signal);
   }
 
   /** Dials an address until it leads to a peer of this run, or to this peer itself. */
@@ -156,7 +148,7 @@ export class Bootstrap {
     for (let retryMs = FIRST_RETRY_MS; !signal.aborted; retryMs = Math.min(2 * retryMs, MAX_RETRY_MS)) {
       try {
         // Pass the outer signal, so that a dial in progress still completes after another address has succeeded.
-        const peer = await connector.dialer.reach(address, this.#signal);
+        const peer = await connector.dialer.reach(address, this.#init.signal);
         if (peer !== network.self) await connector.handshake(peer);
         return;
       } catch (error) {
@@ -181,8 +173,8 @@ export class Bootstrap {
   missingShards(): number[] {
     const live = this.#components.members.live();
     const ready = new Set(live.map(({ status }) => (status?.state === 'joining' ? null : status?.shard)));
-    ready.add(this.#shard());
-    const shards = Array.from({ length: this.#planned }, (_, shard) => shard);
+    ready.add(this.#init.shard());
+    const shards = Array.from({ length: this.#init.planned }, (_, shard) => shard);
     return shards.filter((shard) => !ready.has(shard)).slice(0, MAX_LISTED_SHARDS);
   }
 
@@ -192,7 +184,7 @@ export class Bootstrap {
     reporter.emit({
       type: 'waiting',
       members: live.length + 1,
-      planned: this.#planned,
+      planned: this.#init.planned,
       shards: this.missingShards(),
       waitedSeconds: waitedMs / 1000,
       patienceSeconds: this.#timeoutMs / 1000,
@@ -208,11 +200,13 @@ export class Bootstrap {
 
   #allMet(): boolean {
     const { clock, members } = this.#components;
-    const areAll = members.contributing() >= this.#planned;
+    const areAll = members.contributing() >= this.#init.planned;
     if (members.anyTrains()) {
       this.#trainingMs ??= clock.nowMs();
       // Wait until every peer has had time to send a status. Otherwise, steps would be scaled for too small a swarm.
-      return !this.#byGossip || areAll || clock.nowMs() - this.#trainingMs >= statusMaxIntervalMs(this.#planned);
+      return (
+        !this.#init.byGossip || areAll || clock.nowMs() - this.#trainingMs >= statusMaxIntervalMs(this.#init.planned)
+      );
     }
     return areAll && this.#reachesAll();
   }

@@ -2,7 +2,7 @@ import type { Hello } from '../../protocols/hello/hello.ts';
 import type { Network } from '../../protocols/network.ts';
 import type { Status } from '../../protocols/status/messages.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { PeriodicTasks } from '../../src/system/periodic-tasks.ts';
 import { Dialer } from './dialer.ts';
@@ -117,10 +117,8 @@ export class Connector {
   async #greet(peer: PeerName): Promise<void> {
     await this.#hello.greet(peer);
     if (this.#admitted.has(peer) || !this.#network.connected.has(peer)) return;
-    if (!this.#members.admit(peer)) {
-      const problem = `the swarm already has the maximum of ${MAX_MEMBERS} members`;
-      throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'hello', field: 'peer', problem });
-    }
+    if (!this.#members.admit(peer))
+      throw invalidMessage('hello', 'peer', `the swarm already has the maximum of ${MAX_MEMBERS} members`);
     this.#admitted.add(peer);
     this.#failedHandshakes.delete(peer);
     this.#init.onAdmitted(peer);

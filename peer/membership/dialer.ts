@@ -1,4 +1,4 @@
-import type { Network } from '../../protocols/network.ts';
+import type { Network, NetworkAndClock } from '../../protocols/network.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type FailureCode, isFailure } from '../../src/support/errors.ts';
 import { setNewest } from '../../src/support/set-newest.ts';
@@ -19,9 +19,7 @@ const REDIAL_MS = 3_000;
 /** Size limit for the maps of failed peers and resolved addresses. The oldest entry is evicted first. */
 const MAX_REMEMBERED = MAX_MEMBERS;
 
-export interface DialerComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface DialerComponents extends NetworkAndClock {
   readonly members: Members;
 }
 

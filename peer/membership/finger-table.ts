@@ -75,10 +75,7 @@ export class FingerTable {
   }
 
   #make(turn: number): PeerName[][] {
-    const live = sortClockwise(
-      ringPosition(this.self),
-      this.#members.live().map(({ name }) => name),
-    );
+    const live = sortClockwise(ringPosition(this.self), this.#members.liveNames());
     return geometricBuckets(live, this.#count).map((names, index) => {
       const first = ringPosition(`${index} ${Math.floor((turn + index) / this.#count)}`) % names.length;
       return [...names.slice(first), ...names.slice(0, first)];

@@ -71,7 +71,7 @@ export class Members {
     };
   }
 
-  all(): IterableIterator<Member> {
+  all(): MapIterator<Member> {
     return this.#members.values();
   }
 
@@ -96,6 +96,10 @@ export class Members {
 
   live(): Member[] {
     return [...this.all()].filter((member) => member.live);
+  }
+
+  liveNames(): PeerName[] {
+    return this.live().map(({ name }) => name);
   }
 
   areAllLive(): boolean {

@@ -1,7 +1,6 @@
-import type { Network } from '../../protocols/network.ts';
+import type { NetworkAndClock } from '../../protocols/network.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
 import { type Rate, RateLimit } from '../../src/support/rate-limit.ts';
-import type { Clock } from '../../src/system/clock.ts';
 import type { Dialer } from './dialer.ts';
 import type { FingerTable } from './finger-table.ts';
 import type { Members } from './members.ts';
@@ -30,9 +29,7 @@ export const MAX_IDLE_NEIGHBORS = 32;
 /** A connection is idle after this long without use, which gives a new neighbor time to subscribe. */
 export const IDLE_MS = 10_000;
 
-export interface NeighborsComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface NeighborsComponents extends NetworkAndClock {
   readonly members: Members;
   readonly dialer: Dialer;
   readonly exchange: {

@@ -94,8 +94,7 @@ export class PeerConflicts {
     const free = freeShards(live, planned);
     if (free.length === 0) return true;
     for (const { name, status } of rivals) {
-      const seenMs = this.#seenMs.get(name) ?? clock.nowMs();
-      this.#seenMs.set(name, seenMs);
+      const seenMs = this.#seenMs.getOrInsert(name, clock.nowMs());
       if (members.lastMessageMs(name)! < seenMs + CONFIRM_MS) continue;
       const without = `no peer is training on shard ${free.slice(0, MAX_LISTED_SHARDS).join(', ')}`;
       const problem = `is taken by the peer at ${status!.addresses[0] ?? name}, and ${without}`;

@@ -30,7 +30,8 @@ export class WorkMeter {
 
   /** Returns the peers that are training, each with its samples per sample of this peer. A peer that is new has 1. */
   speeds(): { readonly member: Member; readonly speed: number }[] {
-    return this.#training().flatMap((member) => {
+    const training = this.#members.live().filter(({ status }) => status?.state === 'training');
+    return training.flatMap((member) => {
       const count = this.#counts.get(member.name);
       const speed = count?.ownRecent ? count.recent / count.ownRecent : 1;
       return speed > 0 ? { member, speed } : [];
@@ -77,9 +78,5 @@ export class WorkMeter {
 
   #working(): Member[] {
     return this.#members.live().filter(({ status }) => status?.state === 'training' || status?.state === 'finishing');
-  }
-
-  #training(): Member[] {
-    return this.#members.live().filter(({ status }) => status?.state === 'training');
   }
 }

@@ -9,6 +9,7 @@ import { bytesOfEntries } from '../../src/support/bytes.ts';
 import type { CodedDelta } from '../accumulator/update-frames.ts';
 
 type FrameHeader = Pick<Frame, 'from' | 'to' | 'samples' | 'publishedAtMs' | 'residualMs'>;
+type SumHeader = Pick<Frame, 'publishedAtMs' | 'residualMs' | 'partition' | 'partitions'>;
 
 /** Wraps a change to the whole model in a frame, so that a baseline can pass it to the accumulator through the inbox. */
 export function denseFrame(change: Int32Array, header: FrameHeader): Frame {
@@ -29,12 +30,7 @@ export function emptyUpdate(range: Range): CodedDelta {
 export function* framesOfSum(
   shares: readonly Contribution[],
   sum: Int32Array,
-  {
-    publishedAtMs,
-    residualMs,
-    partition,
-    partitions,
-  }: Pick<Frame, 'publishedAtMs' | 'residualMs' | 'partition' | 'partitions'>,
+  { publishedAtMs, residualMs, partition, partitions }: SumHeader,
   arrived: VersionVector,
 ): Generator<[OriginKey, Frame]> {
   const empty = emptyUpdate({ low: 0, high: sum.length }).encoded.payload;

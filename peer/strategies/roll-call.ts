@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { GROUP_KEY_BYTES } from '../../protocols/reduce/messages.ts';
 import type { ReduceChannels } from '../../protocols/reduce/reduce-channels.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
@@ -33,10 +33,7 @@ export class RollCall {
 
   /** The other live peers, in the order of their names. */
   get #others(): PeerName[] {
-    return this.#components.members
-      .live()
-      .map(({ name }) => name)
-      .sort();
+    return this.#components.members.liveNames().sort();
   }
 
   /** Whether a peer without a group has a reason to try again. */
@@ -48,8 +45,9 @@ export class RollCall {
 
   /** Whether a group still consists of the live peers, and none of them has left it. */
   holds(peers: readonly PeerName[]): boolean {
+    const { channels } = this.#components;
     const others = this.#others;
-    return others.length + 1 === peers.length && others.every((name) => peers.includes(name) && this.#agrees(name));
+    return others.length + 1 === peers.length && others.every((name) => peers.includes(name) && channels.agrees(name));
   }
 
   /**
@@ -76,7 +74,7 @@ export class RollCall {
       if (others.length === 0 || others.some(hasGivenUp) || clock.nowMs() - startMs >= timeoutMs) break;
       channels.propose({ attempt, key: keyOf(peers, inbox.arrived.digest()) }, others);
       // A peer's share of the sum depends on how many peers it knows to contribute.
-      if (members.everyLive(({ name, status }) => contributes(status) && this.#agrees(name))) return peers;
+      if (members.everyLive(({ name, status }) => contributes(status) && channels.agrees(name))) return peers;
       using recheck = new Timeout(clock, RECHECK_MS);
       await firstNotified([channels.changes, members.changes, inbox.arrivals, recheck], signal);
     }
@@ -91,10 +89,6 @@ export class RollCall {
     this.#gaveUp = { situation: this.#situation, retryAtMs: clock.nowMs() + RETRY_FACTOR * ROLL_CALL_TIMEOUT_MS };
   }
 
-  #agrees(name: PeerName): boolean {
-    return this.#components.channels.agrees(name);
-  }
-
   get #latestAttempt(): number {
     return Math.max(0, ...this.#others.map((name) => this.#components.channels.proposalOf(name)?.attempt ?? 0));
   }
@@ -106,8 +100,5 @@ export class RollCall {
 }
 
 function keyOf(peers: readonly PeerName[], updates: string): string {
-  return createHash('sha256')
-    .update(JSON.stringify([peers, updates]))
-    .digest('hex')
-    .slice(0, 2 * GROUP_KEY_BYTES);
+  return hash('sha256', JSON.stringify([peers, updates])).slice(0, 2 * GROUP_KEY_BYTES);
 }

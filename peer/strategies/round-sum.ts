@@ -11,7 +11,7 @@ import { invalidUpdate } from '../../src/codecs/update-codec.ts';
 import type { Delta, Range } from '../../src/sum/delta.ts';
 import { isWithin } from '../../src/sum/fixed-point.ts';
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 
 /** `gather` sends each peer's frame to all others, which keeps a compressed update small. */
 export type Reduction = AllReduceAlgorithm | 'gather';
@@ -37,19 +37,16 @@ async function sumFrames(input: AllReduceInput, { range, encodeOwn, decode }: Ro
   return { total, shares: [input.share, ...others.map(({ share }) => share)] };
 }
 
-const invalidSum = (field: string, problem: string) =>
-  new MurmurError({ code: 'MESSAGE_INVALID', message: 'sum', field, problem });
-
 /** Throws MESSAGE_INVALID. */
 export function requireOneShareEach(shares: readonly Contribution[], peers: readonly PeerName[]): void {
   const names = new Set(shares.map(({ origin }) => peerOf(origin)));
   if (shares.length !== peers.length || !peers.every((name) => names.has(name)))
-    throw invalidSum('shares', 'must contain exactly one entry per peer');
+    throw invalidMessage('sum', 'shares', 'must contain exactly one entry per peer');
 }
 
 /** Any peer that forwarded a sum may have altered it, so it has the bounds of a single update. Throws MESSAGE_INVALID. */
 export function requireBounded(sum: Int32Array): void {
-  if (!isWithin(sum)) throw invalidSum('values', 'are out of bounds');
+  if (!isWithin(sum)) throw invalidMessage('sum', 'values', 'are out of bounds');
 }
 
 /** Adds a delta to the sum of a range, and returns that. Throws MESSAGE_INVALID if the delta is not within the range. */

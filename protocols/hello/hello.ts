@@ -1,16 +1,10 @@
 import type { ManifestSection } from '../../src/config/run-identity.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { MurmurError, timedOut } from '../../src/support/errors.ts';
 import { RateLimit } from '../../src/support/rate-limit.ts';
-import type { Clock } from '../../src/system/clock.ts';
-import { type Network, streamClosed } from '../network.ts';
+import { answerOnce, type NetworkAndClock, streamClosed } from '../network.ts';
 import { HELLO_MAX_BYTES, HELLO_PROTOCOL, HELLO_RATE, HELLO_TIMEOUT_MS } from './constants.ts';
 import { decodeHello, differingSections, encodeHello, type Greeting, jobDigest, OWN_VERSION } from './messages.ts';
-
-export interface HelloComponents {
-  readonly network: Network;
-  readonly clock: Clock;
-}
 
 /** Returns a more specific error than MANIFEST_MISMATCH for a peer that failed the handshake, or null if there is none. */
 export type ExplainMismatch = (peer: PeerName) => Promise<MurmurError | null>;
@@ -23,7 +17,7 @@ export interface HelloOptions {
 
 /** The handshake protocol: serves this peer's manifest digests, and checks those of other peers against them. */
 export class Hello {
-  readonly #components: HelloComponents;
+  readonly #components: NetworkAndClock;
   readonly #digests: Readonly<Record<ManifestSection, string>>;
   readonly #explain: ExplainMismatch | undefined;
   readonly #ownJob: string | null;
@@ -31,7 +25,7 @@ export class Hello {
   #sponsor: { readonly peer: PeerName; readonly job: string } | null = null;
 
   constructor(
-    components: HelloComponents,
+    components: NetworkAndClock,
     digests: Readonly<Record<ManifestSection, string>>,
     { explain, job }: HelloOptions = {},
   ) {
@@ -54,13 +48,7 @@ export class Hello {
     const requests = new RateLimit(HELLO_RATE);
     this.#components.network.handle(HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES }, async (channel) => {
       if (!requests.allows(channel.remote, this.#components.clock.nowMs())) return channel.abort();
-      try {
-        await channel.send(encodeHello(this.#digests, this.#job));
-        await channel.close();
-      } catch {
-        // The requester has disconnected, so no response is needed.
-        channel.abort();
-      }
+      await answerOnce(channel, encodeHello(this.#digests, this.#job));
     });
   }
 
@@ -89,11 +77,11 @@ export class Hello {
  * Throws MANIFEST_MISMATCH if the peer has an incompatible version, STREAM_CLOSED or TIMED_OUT if it does not respond,
  * and MESSAGE_INVALID if the response is malformed.
  */
-export async function fetchGreeting({ network, clock }: HelloComponents, peer: PeerName): Promise<Greeting> {
+export async function fetchGreeting({ network, clock }: NetworkAndClock, peer: PeerName): Promise<Greeting> {
   const channel = await network.open(peer, HELLO_PROTOCOL, { maxMessageBytes: HELLO_MAX_BYTES });
-  let timedOut = false;
+  let isOverdue = false;
   const cancel = clock.after(HELLO_TIMEOUT_MS, () => {
-    timedOut = true;
+    isOverdue = true;
     channel.abort();
   });
   try {
@@ -106,13 +94,8 @@ export async function fetchGreeting({ network, clock }: HelloComponents, peer: P
     }
     throw streamClosed(peer, 'closed the stream before completing the handshake');
   } catch (error) {
-    if (!timedOut) throw error;
-    throw new MurmurError({
-      code: 'TIMED_OUT',
-      waitedFor: `the handshake with peer ${peer}`,
-      timeoutMs: HELLO_TIMEOUT_MS,
-      hint: 'check whether that peer is overloaded',
-    });
+    if (!isOverdue) throw error;
+    throw timedOut(`the handshake with peer ${peer}`, HELLO_TIMEOUT_MS, 'check whether that peer is overloaded');
   } finally {
     cancel();
     void channel.close().catch(() => channel.abort());

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as z from 'zod';
 import { type ManifestSection, manifestSections } from '../../src/config/run-identity.ts';
 import { VERSION } from '../../src/version.ts';
@@ -52,10 +52,7 @@ export function differingSections({ sections }: Greeting, own: Readonly<Record<M
 }
 
 export function jobDigest(job: string): string {
-  return createHash('sha256')
-    .update(job)
-    .digest('hex')
-    .slice(0, 2 * HELLO_DIGEST_BYTES);
+  return hash('sha256', job).slice(0, 2 * HELLO_DIGEST_BYTES);
 }
 
 function truncated(digests: Readonly<Record<ManifestSection, string>>): Map<string, string> {

@@ -3,7 +3,7 @@ import { readIntegers } from '../../src/codecs/dense.ts';
 import { isWithin, MAX_FIXED_POINT_VALUE } from '../../src/sum/fixed-point.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, originField } from '../tuples.ts';
 
@@ -51,8 +51,9 @@ export function decodeModelPart(bytes: Uint8Array, size: number): ModelPart {
   );
   const values = readIntegers(payload);
   const isWhole = fragment < fragments && values?.length === fragmentLength(size, fragment, fragments);
-  if (!isWhole) throw invalid('the number of values does not match the fragment');
-  if (!isWithin(values, MAX_FIXED_POINT_VALUE)) throw invalid('a weight is out of bounds');
+  if (!isWhole) throw invalidMessage('model fragment', 'values', 'the number of values does not match the fragment');
+  if (!isWithin(values, MAX_FIXED_POINT_VALUE))
+    throw invalidMessage('model fragment', 'values', 'a weight is out of bounds');
   return { origin, samples, fragment, fragments, values };
 }
 
@@ -62,8 +63,4 @@ export function maxModelBytes(size: number): number {
 
 export function fragmentLength(size: number, fragment: number, fragments: number): number {
   return Math.ceil((size - fragment) / fragments);
-}
-
-function invalid(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'model fragment', field: 'values', problem });
 }

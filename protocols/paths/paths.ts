@@ -1,10 +1,9 @@
 import * as z from 'zod';
 import { MAX_PEERS } from '../../src/config/swarm-config.ts';
 import type { PeerName } from '../../src/sum/origin.ts';
-import type { Clock } from '../../src/system/clock.ts';
 import { withStallTimeout } from '../download.ts';
 import { packTuple } from '../flat-tuple.ts';
-import { type Network, type Path, paths, streamClosed } from '../network.ts';
+import { answerOnce, type Network, type NetworkAndClock, type Path, paths, streamClosed } from '../network.ts';
 import { STATUS_MAX_ADDRESSES } from '../status/constants.ts';
 import { decodeTuple, listField, peerNameField } from '../tuples.ts';
 
@@ -45,21 +44,12 @@ export function servePaths(network: Network, list: () => PathList): void {
     const rows = members
       .slice(0, MAX_LISTED_PATHS)
       .map((each) => [each.name, each.shard, each.path, each.addresses.join(' ')]);
-    try {
-      await channel.send(packTuple([shard, rows]));
-      await channel.close();
-    } catch {
-      // The requester has disconnected.
-      channel.abort();
-    }
+    await answerOnce(channel, packTuple([shard, rows]));
   });
 }
 
 /** Asks a connected peer for its paths. Throws STREAM_CLOSED, TIMED_OUT or MESSAGE_INVALID. */
-export async function fetchPaths(
-  { network, clock }: { network: Network; clock: Clock },
-  peer: PeerName,
-): Promise<PathList> {
+export async function fetchPaths({ network, clock }: NetworkAndClock, peer: PeerName): Promise<PathList> {
   const channel = await network.open(peer, PATHS_PROTOCOL, { maxMessageBytes: MAX_MESSAGE_BYTES });
   try {
     const first = await withStallTimeout(clock, channel, channel.messages()[Symbol.asyncIterator]().next());

@@ -1,5 +1,5 @@
 import { bytesOfEntries } from '../../src/support/bytes.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import type { AllReduceInput } from './all-reduce.ts';
 import type { Contribution } from './messages.ts';
 
@@ -25,7 +25,6 @@ export async function allGather(
     const length = values[0] ?? -1;
     if (shares.length === 1 && length >= 0 && gatheredLength(length) === values.length)
       return { share: shares[0]!, bytes: bytesOfEntries(values.subarray(1)).subarray(0, length) };
-    const problem = 'must hold exactly one frame';
-    throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'all-gather message', field: 'values', problem });
+    throw invalidMessage('all-gather message', 'values', 'must hold exactly one frame');
   });
 }

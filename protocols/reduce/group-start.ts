@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { peerOf } from '../../src/sum/origin.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, hexField } from '../tuples.ts';
 import { allGather } from './all-gather.ts';
@@ -51,7 +51,8 @@ export async function startGroup(input: Input, own: Introduction, maxStateBytes:
   const all = [self!, ...others];
   const source = all.toSorted((a, b) => b.calls - a.calls || (a.name < b.name ? -1 : 1))[0]!;
   const lacking = all.filter(({ digest }) => digest !== source.digest);
-  if (lacking.length > 0 && source.length > maxStateBytes) throw invalidState('is too large');
+  if (lacking.length > 0 && source.length > maxStateBytes)
+    throw invalidMessage('introduction', 'state', 'is too large');
   if (source === self) await Promise.all(lacking.map(({ name }) => sendState(input, name, own.state)));
   return {
     turn: Math.max(...all.map(({ turn }) => turn)),
@@ -76,7 +77,8 @@ async function receiveState(
   for (const [step, piece] of piecesOf(padded, channels.chunkLength))
     piece.set((await channels.receive(name, { turn: 0, step, length: piece.length }, signal)).values);
   const state = bytesOfEntries(padded).subarray(0, length);
-  if (!createHash('sha256').update(state).digest('hex').startsWith(digest)) throw invalidState('has another digest');
+  if (!createHash('sha256').update(state).digest('hex').startsWith(digest))
+    throw invalidMessage('introduction', 'state', 'has another digest');
   return state;
 }
 
@@ -87,8 +89,4 @@ function paddedFor(bytes: number): Int32Array {
 /** Yields each piece with its step. Step 0 is the introduction. */
 function* piecesOf(values: Int32Array, length: number): Generator<[number, Int32Array]> {
   for (let at = 0; at < values.length; at += length) yield [1 + at / length, values.subarray(at, at + length)];
-}
-
-function invalidState(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'introduction', field: 'state', problem });
 }

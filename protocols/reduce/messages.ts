@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { readIntegers } from '../../src/codecs/dense.ts';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { bytesOfEntries } from '../../src/support/bytes.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, hexField, listField, originField } from '../tuples.ts';
 
@@ -77,8 +77,7 @@ export function decodeMessage(bytes: Uint8Array, bounds: ChunkBounds): Proposal 
   const tokens = 5 + 3 * bounds.peers;
   const [turn, step, contributions, payload] = decodeTuple(message, bytes, schema, maxChunkBytes(bounds), tokens);
   const values = readIntegers(payload);
-  if (values === null)
-    throw new MurmurError({ code: 'MESSAGE_INVALID', message, field: 'values', problem: 'are not whole integers' });
+  if (values === null) throw invalidMessage(message, 'values', 'are not whole integers');
   return { turn, step, shares: contributions.map(([origin, samples]) => ({ origin, samples })), values };
 }
 

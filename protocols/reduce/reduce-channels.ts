@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import { Notifier, waitUntil } from '../../src/support/notifier.ts';
 import { type Channel, type Network, streamClosed } from '../network.ts';
 import {
@@ -130,7 +130,7 @@ export class ReduceChannels {
     const problem =
       `expected ${length ?? 'any'} values for step ${step} of all-reduce ${turn}, ` +
       `but got ${part.values.length} for step ${part.step} of all-reduce ${part.turn}`;
-    const error = new MurmurError({ code: 'MESSAGE_INVALID', message: 'all-reduce message', field: 'step', problem });
+    const error = invalidMessage('all-reduce message', 'step', problem);
     this.#init.onInvalid(from, error.message);
     throw error;
   }

@@ -1,8 +1,9 @@
 import * as z from 'zod';
 import type { PeerName } from '../../src/sum/origin.ts';
-import { type DownloadComponents, responsesTo, violation, withStallTimeout } from '../download.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
+import { responsesTo, withStallTimeout } from '../download.ts';
 import { packTuple } from '../flat-tuple.ts';
-import { type Channel, streamClosed } from '../network.ts';
+import { type Channel, type NetworkAndClock, streamClosed } from '../network.ts';
 import { MAX_TRANSFERS, PIECE_BYTES } from '../snapshot/constants.ts';
 import { decodeTuple } from '../tuples.ts';
 
@@ -21,7 +22,7 @@ export type RunFile = (typeof runFiles)[number];
  * @param read Yields the content of a file in chunks of any size. It throws if the run has no such file.
  */
 export function serveRunFiles(
-  { network, clock }: DownloadComponents,
+  { network, clock }: NetworkAndClock,
   read: (file: RunFile) => AsyncIterable<Uint8Array>,
 ): void {
   let transfers = 0;
@@ -51,7 +52,7 @@ export function serveRunFiles(
  * `maxBytes`.
  */
 export async function* fetchRunFile(
-  components: DownloadComponents,
+  components: NetworkAndClock,
   { source, file, maxBytes }: { readonly source: PeerName; readonly file: RunFile; readonly maxBytes: number },
 ): AsyncGenerator<Uint8Array> {
   const to = { source, protocol: RUN_FILES_PROTOCOL, maxMessageBytes: PIECE_BYTES };
@@ -59,7 +60,7 @@ export async function* fetchRunFile(
   for await (const piece of responsesTo(components, to, packTuple([file]))) {
     if (piece.length === 0) return;
     bytes += piece.length;
-    if (bytes > maxBytes) throw violation('run file', file, `exceeds the limit of ${maxBytes} bytes`);
+    if (bytes > maxBytes) throw invalidMessage('run file', file, `exceeds the limit of ${maxBytes} bytes`);
     yield piece;
   }
   throw streamClosed(source, `sent only part of the ${file} file`);

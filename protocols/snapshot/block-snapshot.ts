@@ -20,16 +20,13 @@ const BLOCK_SNAPSHOT_VERSION = 2;
 const BLOCK_ENTRIES = 2 ** 18;
 const LENGTH_BYTES = 4;
 
-export const laneField = z
-  .number()
-  .int()
-  .min(0)
-  .max(2 ** 32 - 1);
+export const lanesField = z.tuple([z.uint32(), z.uint32()]);
+export const originsField = listField(z.tuple([originField, countField, z.uint32(), z.uint32()]), MAX_SNAPSHOT_ORIGINS);
 const headSchema = z.tuple([
   z.literal(BLOCK_SNAPSHOT_VERSION),
   countField,
-  listField(z.tuple([originField, countField, laneField, laneField]), MAX_SNAPSHOT_ORIGINS),
-  z.tuple([laneField, laneField]).nullable().optional(),
+  originsField,
+  lanesField.nullable().optional(),
   listField(z.tuple([countField, z.int32()]), MAX_CARRIES).optional(),
 ]);
 
@@ -87,26 +84,10 @@ export class BlockSnapshotReader {
     const head = this.#recordAt(0);
     const fields = decodeTuple('snapshot', head, headSchema, MAX_HEAD_BYTES, MAX_HEAD_TOKENS + 3 * MAX_CARRIES);
     const [, count, origins, startLanes = null, carries = []] = fields;
-    if (count !== parameters) {
-      throw invalidSnapshot('parameters', `the snapshot has ${count}, but the model has ${parameters}`);
-    }
-    if (
-      start === undefined
-        ? startLanes !== null
-        : startLanes === null || !sameFingerprint(hashOfStart(start), startLanes)
-    ) {
-      throw invalidSnapshot('start', 'the initial weights differ from those of this run');
-    }
+    const listed = checkedOrigins([count, startLanes, origins], parameters, start);
     if (carries.some(([index]) => index >= parameters)) throw invalidSnapshot('carries', 'an index is out of range');
-    if (new Set(origins.map(([origin]) => origin)).size < origins.length) {
-      throw invalidSnapshot('origins', 'contain a duplicate');
-    }
     this.#bodyAt = LENGTH_BYTES + head.length;
-    this.origins = {
-      vector: origins.map(([origin, sequence]) => [origin, sequence]),
-      fingerprints: origins.map(([origin, , first, second]) => [origin, [first, second]]),
-      ...(carries.length > 0 && { carries }),
-    };
+    this.origins = { ...listed, ...(carries.length > 0 && { carries }) };
   }
 
   /** Yields the blocks in order. Only after the last one does it check that they match the listed updates. */
@@ -136,6 +117,24 @@ export class BlockSnapshotReader {
     if (length > MAX_HEAD_BYTES) throw invalidSnapshot('length', 'a block is too long');
     return this.#bytes.subarray(at + LENGTH_BYTES, end);
   }
+}
+
+/** Checks that a header of either version fits this run, and returns the updates that it lists. Throws MESSAGE_INVALID. */
+export function checkedOrigins(
+  [count, startLanes, origins]: [count: number, start: Fingerprint | null, origins: z.output<typeof originsField>],
+  parameters: number,
+  start: Int32Array | undefined,
+): SnapshotOrigins {
+  if (count !== parameters)
+    throw invalidSnapshot('parameters', `the snapshot has ${count}, but the model has ${parameters}`);
+  const hasSameStart = start && startLanes ? sameFingerprint(hashOfStart(start), startLanes) : !start && !startLanes;
+  if (!hasSameStart) throw invalidSnapshot('start', 'the initial weights differ from those of this run');
+  if (new Set(origins.map(([origin]) => origin)).size < origins.length)
+    throw invalidSnapshot('origins', 'contain a duplicate');
+  return {
+    vector: origins.map(([origin, sequence]) => [origin, sequence]),
+    fingerprints: origins.map(([origin, , first, second]) => [origin, [first, second]]),
+  };
 }
 
 /** Hashes the initial weights. The seed is fixed, so that the hash does not depend on the run's seed. */

@@ -1,5 +1,5 @@
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, type MurmurError } from '../../src/support/errors.ts';
 
 const BYTES_PER_ENTRY = 4;
 
@@ -60,5 +60,5 @@ function inflate(body: Uint8Array, length: number): Uint8Array {
 }
 
 export function invalidSnapshot(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'snapshot', field, problem });
+  return invalidMessage('snapshot', field, problem);
 }

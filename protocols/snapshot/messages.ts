@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import { packTuple, packTuplePieces } from '../flat-tuple.ts';
-import { countField, decodeTuple, listField, peerNameField, vectorField } from '../tuples.ts';
+import { countField, decodeTuple, hexField, listField, peerNameField, vectorField } from '../tuples.ts';
 import {
   MAX_HEAD_BYTES,
   MAX_HEAD_TOKENS,
@@ -50,9 +50,7 @@ const BUSY = 4;
 
 const HASH_BYTES = 32;
 
-const hashField = z
-  .instanceof(Uint8Array)
-  .refine(({ length }) => length === HASH_BYTES, `is not ${HASH_BYTES} bytes long`);
+const hashField = hexField(HASH_BYTES);
 const receiverSchema = z.union([
   z.tuple([z.literal(ASK), hashField.nullable()]),
   z.tuple([z.literal(SEND), countField]),
@@ -78,7 +76,7 @@ export function encodeReceiverMessage(message: ReceiverMessage): Uint8Array {
 export function decodeReceiverMessage(bytes: Uint8Array): ReceiverMessage {
   const fields = decodeTuple('snapshot request', bytes, receiverSchema, MAX_REQUEST_BYTES);
   if (fields[0] === SEND) return { kind: 'send', offset: fields[1] };
-  return { kind: 'ask', snapshotHash: fields[1] === null ? null : hexadecimal(fields[1]) };
+  return { kind: 'ask', snapshotHash: fields[1] };
 }
 
 /** Returns the message as buffers to be concatenated. Snapshot data is not copied, as many receivers may share it. */
@@ -100,16 +98,12 @@ export function decodeSourceMessage(bytes: Uint8Array): SourceMessage {
   const fields = decodeTuple('snapshot transfer', bytes, sourceSchema, MAX_HEAD_BYTES, MAX_HEAD_TOKENS);
   switch (fields[0]) {
     case HEAD: {
-      const [, vector, samples, snapshotBytes, hash] = fields;
-      return { kind: 'head', head: { vector, samples, snapshotBytes, snapshotHash: hexadecimal(hash) } };
+      const [, vector, samples, snapshotBytes, snapshotHash] = fields;
+      return { kind: 'head', head: { vector, samples, snapshotBytes, snapshotHash } };
     }
     case PIECE:
       return { kind: 'piece', bytes: fields[1] };
     case BUSY:
       return { kind: 'busy' };
   }
-}
-
-function hexadecimal(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('hex');
 }

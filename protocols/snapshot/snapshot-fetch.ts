@@ -1,9 +1,10 @@
 import { addAbortListener } from 'node:events';
 import type { PeerName } from '../../src/sum/origin.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import { Download, type DownloadComponents, violation, withRetries, withStallTimeout } from '../download.ts';
-import { type Channel, type Network, streamClosed } from '../network.ts';
+import { Download, withRetries, withStallTimeout } from '../download.ts';
+import { type Channel, type Network, type NetworkAndClock, streamClosed } from '../network.ts';
 import { MAX_HEAD_BYTES, SNAPSHOT_PROTOCOL } from './constants.ts';
 import { decodeSourceMessage, encodeReceiverMessage, type ReceiverMessage, type SnapshotHeader } from './messages.ts';
 
@@ -35,7 +36,7 @@ const NAME = 'snapshot transfer';
  * after `MAX_TRIES` failed attempts, and STREAM_CLOSED if `signal` aborts.
  */
 export async function fetchSnapshot(
-  components: DownloadComponents,
+  components: NetworkAndClock,
   init: SnapshotFetchInit,
 ): Promise<FetchedSnapshot | null> {
   const fetch = new SnapshotFetch(components, init);
@@ -50,7 +51,7 @@ class SnapshotFetch {
   #head: SnapshotHeader | null = null;
   #download = new Download(NAME, 0, new Uint8Array(0));
 
-  constructor({ network, clock }: DownloadComponents, init: SnapshotFetchInit) {
+  constructor({ network, clock }: NetworkAndClock, init: SnapshotFetchInit) {
     this.#network = network;
     this.#clock = clock;
     this.#init = init;
@@ -89,11 +90,12 @@ class SnapshotFetch {
     await this.#send(channel, { kind: 'send', offset: download.offset });
     while (!download.isComplete) {
       const message = decodeSourceMessage(await this.#next(channel, messages));
-      if (message.kind !== 'piece') throw violation(NAME, 'kind', 'expected a piece of the snapshot');
+      if (message.kind !== 'piece') throw invalidMessage(NAME, 'kind', 'expected a piece of the snapshot');
       download.add(message.bytes);
       this.#init.onProgress?.(download.offset, download.bytes);
     }
-    if (!download.hasDigest(head.snapshotHash)) throw violation(NAME, 'hash', 'does not match the received snapshot');
+    if (!download.hasDigest(head.snapshotHash))
+      throw invalidMessage(NAME, 'hash', 'does not match the received snapshot');
     return { ...head, bytes: download.into };
   }
 
@@ -103,7 +105,7 @@ class SnapshotFetch {
 
   #begins(head: SnapshotHeader): boolean {
     if (head.snapshotBytes > this.#init.maxSnapshotBytes) {
-      throw violation(NAME, 'length', 'exceeds the maximum snapshot size for this model');
+      throw invalidMessage(NAME, 'length', 'exceeds the maximum snapshot size for this model');
     }
     if (!this.#init.wants(head)) return false;
     const into = this.#init.allocate?.(head.snapshotBytes) ?? new Uint8Array(head.snapshotBytes);
@@ -114,7 +116,7 @@ class SnapshotFetch {
   async #readHead(channel: Channel, messages: AsyncIterator<Uint8Array>): Promise<SnapshotHeader> {
     const message = decodeSourceMessage(await this.#next(channel, messages));
     if (message.kind === 'busy') throw streamClosed(channel.remote, 'is busy sending snapshots to other peers');
-    if (message.kind !== 'head') throw violation(NAME, 'kind', 'expected a header');
+    if (message.kind !== 'head') throw invalidMessage(NAME, 'kind', 'expected a header');
     return message.head;
   }
 

@@ -1,8 +1,8 @@
 import type { PeerName } from '../../src/sum/origin.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, isFailure, type MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import { withStallTimeout } from '../download.ts';
-import type { Channel, Network } from '../network.ts';
+import type { Channel, Network, NetworkAndClock } from '../network.ts';
 import { MAX_REQUEST_BYTES, MAX_TRANSFERS, PIECE_BYTES, SNAPSHOT_PROTOCOL } from './constants.ts';
 import { decodeReceiverMessage, encodeSourceMessage, type ReceiverMessage, type SourceMessage } from './messages.ts';
 import { type EncodedSnapshot, RecentSnapshots } from './recent-snapshots.ts';
@@ -28,7 +28,7 @@ export class SnapshotSource {
   readonly #transfers = new Map<PeerName, Channel>();
   #stopped = false;
 
-  constructor({ network, clock }: { network: Network; clock: Clock }, init: SnapshotSourceInit) {
+  constructor({ network, clock }: NetworkAndClock, init: SnapshotSourceInit) {
     this.#network = network;
     this.#clock = clock;
     this.#init = init;
@@ -122,5 +122,5 @@ export class SnapshotSource {
 }
 
 function violation(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'snapshot request', field: 'kind', problem });
+  return invalidMessage('snapshot request', 'kind', problem);
 }

@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { addFingerprints, LinearHash, sameFingerprint } from '../../src/sum/fingerprint.ts';
 import type { SumSnapshot } from '../../src/sum/replicated-sum.ts';
-import { countField, decodeTuple, listField, originField } from '../tuples.ts';
-import { hashOfStart, laneField, requireWeightRange } from './block-snapshot.ts';
+import { decodeTuple } from '../tuples.ts';
+import { checkedOrigins, lanesField, originsField, requireWeightRange } from './block-snapshot.ts';
 import { decompress, invalidSnapshot } from './byte-planes.ts';
-import { MAX_HEAD_BYTES, MAX_HEAD_TOKENS, MAX_SNAPSHOT_ORIGINS, maxSnapshotBytes } from './constants.ts';
+import { MAX_HEAD_BYTES, MAX_HEAD_TOKENS, maxSnapshotBytes } from './constants.ts';
 
 // The reader of version 1 snapshots, which checkpoints of versions 2 and 3 contain.
 
@@ -14,12 +14,7 @@ const CHECKSUM_BYTES = 8;
 const HEAD_LENGTH_BYTES = 4;
 const HEAD_AT = CHECKSUM_BYTES + HEAD_LENGTH_BYTES;
 
-const headSchema = z.tuple([
-  z.literal(1),
-  z.number().int(),
-  z.tuple([laneField, laneField]),
-  listField(z.tuple([originField, countField, laneField, laneField]), MAX_SNAPSHOT_ORIGINS),
-]);
+const headSchema = z.tuple([z.literal(1), z.number().int(), lanesField, originsField]);
 
 /**
  * Decodes and validates a snapshot. The fingerprint check ensures that the values equal the initial weights plus the
@@ -32,34 +27,16 @@ export function decodeVersion1Snapshot(
   { start, hashSeed }: { start: Int32Array; hashSeed: number },
 ): SumSnapshot {
   const { head, body } = unwrap(bytes, start.length);
-  const [, parameters, startLanes, origins] = decodeTuple(
-    'snapshot',
-    head,
-    headSchema,
-    MAX_HEAD_BYTES,
-    MAX_HEAD_TOKENS,
-  );
-  if (parameters !== start.length) {
-    throw invalidSnapshot('parameters', `the snapshot has ${parameters}, but the model has ${start.length}`);
-  }
-  if (!sameFingerprint(hashOfStart(start), startLanes)) {
-    throw invalidSnapshot('start', 'the initial weights differ from those of this run');
-  }
-  if (new Set(origins.map(([origin]) => origin)).size < origins.length)
-    throw invalidSnapshot('origins', 'contain a duplicate');
+  const [, ...fields] = decodeTuple('snapshot', head, headSchema, MAX_HEAD_BYTES, MAX_HEAD_TOKENS);
+  const listed = checkedOrigins(fields, start.length, start);
 
   const values = decompress(body, start);
   requireWeightRange(values);
   const hash = new LinearHash(hashSeed);
-  let expected = hash.ofVector(start);
-  for (const [, , first, second] of origins) expected = addFingerprints(expected, [first, second]);
+  const expected = listed.fingerprints.reduce((sum, [, part]) => addFingerprints(sum, part), hash.ofVector(start));
   if (!sameFingerprint(hash.ofVector(values), expected))
     throw invalidSnapshot('fingerprint', 'does not match the weights');
-  return {
-    values,
-    vector: origins.map(([origin, sequence]) => [origin, sequence]),
-    fingerprints: origins.map(([origin, , first, second]) => [origin, [first, second]]),
-  };
+  return { values, ...listed };
 }
 
 /** Verifies a snapshot's length and checksum, and splits it into header and body. */

@@ -160,10 +160,7 @@ export interface Status {
 const VERSION = 5;
 export const CONFLICT_LEVELS = 4;
 const FLOAT_BYTES = 4;
-const shardField = z
-  .int()
-  .min(0)
-  .max(MAX_PEERS - 1);
+const shardField = z.uint32().max(MAX_PEERS - 1);
 const batchSizeField = z.number().min(1).max(MAX_COUNT).nullable();
 const scheduleField = z
   .tuple([countField, z.int().min(1).max(MAX_PEERS), countField, batchSizeField])
@@ -223,11 +220,7 @@ const loopField = z
 const schema = z.tuple([
   z.literal(VERSION),
   hexField(8),
-  z
-    .number()
-    .int()
-    .min(0)
-    .max(peerStates.length - 1),
+  z.uint32().max(peerStates.length - 1),
   shardField.nullable(),
   countField,
   countField,

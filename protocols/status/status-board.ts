@@ -2,7 +2,7 @@ import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import { RateLimit } from '../../src/support/rate-limit.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import type { Network } from '../network.ts';
+import type { Network, NetworkAndClock } from '../network.ts';
 import { ringPosition } from '../updates/scope.ts';
 import {
   STATUS_COALESCE_MS,
@@ -47,7 +47,7 @@ export class StatusBoard {
   #startMs = 0;
   #startBytes = 0;
 
-  constructor(components: { network: Network; clock: Clock }, init: StatusBoardInit) {
+  constructor(components: NetworkAndClock, init: StatusBoardInit) {
     this.#network = components.network;
     this.#clock = components.clock;
     this.#init = init;

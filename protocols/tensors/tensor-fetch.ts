@@ -1,7 +1,8 @@
 import type { PeerName } from '../../src/sum/origin.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import type { ByteStore } from '../../src/support/spool.ts';
-import { Download, type DownloadComponents, responsesTo, violation, withRetries } from '../download.ts';
-import { streamClosed } from '../network.ts';
+import { Download, responsesTo, withRetries } from '../download.ts';
+import { type NetworkAndClock, streamClosed } from '../network.ts';
 import { PIECE_BYTES } from '../snapshot/constants.ts';
 import {
   type Description,
@@ -22,7 +23,7 @@ export interface RegionRequest {
 }
 
 /** Asks a connected peer what it holds. Throws STREAM_CLOSED, TIMED_OUT or MESSAGE_INVALID. */
-export async function fetchDescription(components: DownloadComponents, source: PeerName): Promise<Description> {
+export async function fetchDescription(components: NetworkAndClock, source: PeerName): Promise<Description> {
   const to = { source, protocol: TENSORS_PROTOCOL, maxMessageBytes: MAX_DESCRIPTION_BYTES };
   for await (const message of responsesTo(components, to, encodeRequest({ kind: 'describe' })))
     return decodeDescription(message);
@@ -33,7 +34,7 @@ export async function fetchDescription(components: DownloadComponents, source: P
  * Downloads a region, and resumes if the stream breaks. It times out only if the transfer stalls. Throws STREAM_CLOSED,
  * TIMED_OUT, or MESSAGE_INVALID if the content does not match the digest.
  */
-export async function fetchRegion(components: DownloadComponents, request: RegionRequest): Promise<void> {
+export async function fetchRegion(components: NetworkAndClock, request: RegionRequest): Promise<void> {
   const { source, region, digest, bytes, into } = request;
   const to = { source, protocol: TENSORS_PROTOCOL, maxMessageBytes: PIECE_BYTES };
   const download = new Download('tensors', bytes, into);
@@ -47,5 +48,5 @@ export async function fetchRegion(components: DownloadComponents, request: Regio
     throw streamClosed(source, 'closed the stream while sending tensors');
   };
   if (!download.isComplete) await withRetries(components, attempt, () => components.network.connected.has(source));
-  if (!download.hasDigest(digest)) throw violation('tensors', 'digest', 'does not match the received tensors');
+  if (!download.hasDigest(digest)) throw invalidMessage('tensors', 'digest', 'does not match the received tensors');
 }

@@ -1,9 +1,8 @@
 import type { PeerName } from '../../src/sum/origin.ts';
 import { isFailure } from '../../src/support/errors.ts';
 import type { ReadableBytes } from '../../src/support/spool.ts';
-import type { Clock } from '../../src/system/clock.ts';
 import { withStallTimeout } from '../download.ts';
-import type { Channel, Network } from '../network.ts';
+import type { Channel, NetworkAndClock } from '../network.ts';
 import { PIECE_BYTES } from '../snapshot/constants.ts';
 import {
   type Description,
@@ -24,7 +23,7 @@ export interface TensorSourceInit {
 }
 
 /** Serves this peer's description and tensors. Must be called before the network starts. */
-export function serveTensors({ network, clock }: { network: Network; clock: Clock }, init: TensorSourceInit): void {
+export function serveTensors({ network, clock }: NetworkAndClock, init: TensorSourceInit): void {
   const serve = async (channel: Channel) => {
     const send = (bytes: Uint8Array) => withStallTimeout(clock, channel, channel.send(bytes));
     const first = await withStallTimeout(clock, channel, channel.messages()[Symbol.asyncIterator]().next());

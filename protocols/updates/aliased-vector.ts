@@ -1,5 +1,5 @@
 import type { OriginKey } from '../../src/sum/origin.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import { MAX_NAMES_REQUESTED } from './constants.ts';
 import { type Alias, aliasOf, type ShortVector } from './short-vector.ts';
 
@@ -43,10 +43,8 @@ export class AliasedVector {
   /** Returns the receiver's counts for the origins it named. Throws MESSAGE_INVALID if it named more than requested. */
   receiveNames(origins: readonly OriginKey[]): (readonly [OriginKey, number])[] {
     this.#awaited -= origins.length;
-    if (this.#awaited < 0) {
-      const problem = 'received more origin names than were requested';
-      throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'subscription', field: 'names', problem });
-    }
+    if (this.#awaited < 0)
+      throw invalidMessage('subscription', 'names', 'received more origin names than were requested');
     return origins.flatMap((origin) => {
       const entry = this.#unresolved.get(aliasOf(origin, this.#salt));
       return entry === undefined ? [] : [[origin, entry.count] as const];

@@ -5,7 +5,7 @@ import { type Delta, partitionRange } from '../../src/sum/delta.ts';
 import type { Fingerprint } from '../../src/sum/fingerprint.ts';
 import { isMagnitude } from '../../src/sum/fixed-point.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, type MurmurError } from '../../src/support/errors.ts';
 import { packTuple, unpackTuple } from '../flat-tuple.ts';
 import { MAX_TENSORS } from '../tensors/messages.ts';
 import { MAX_COUNT } from '../tuples.ts';
@@ -115,7 +115,7 @@ export function decodeUpdate(frame: Frame, layout: TensorLayout, unit: number): 
 }
 
 function invalid(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'frame', field, problem });
+  return invalidMessage('frame', field, problem);
 }
 
 function integer(field: string, value: unknown, min: number, max: number): number {

@@ -1,6 +1,6 @@
 import { deltaNorm } from '../../src/sum/delta.ts';
 import { type OriginKey, peerOf } from '../../src/sum/origin.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import type { Signer } from '../network.ts';
 import { decodeFrame, encodeFrame, type Frame, type FrameContext } from './frame.ts';
 import type { DecodedUpdate, UpdateReader } from './update-reader.ts';
@@ -28,10 +28,12 @@ export class GuardedReader implements UpdateReader {
     const { frame, delta } = read;
     const { signature } = frame;
     const { run, signer, longest } = this.#guard;
-    if (frame.to - frame.from !== 1) throw invalid('span', 'merged updates are not allowed in an untrusted swarm');
-    if (deltaNorm(delta) > longest) throw invalid('magnitudes', "the update's norm exceeds the limit for this run");
+    if (frame.to - frame.from !== 1)
+      throw invalidMessage('frame', 'span', 'merged updates are not allowed in an untrusted swarm');
+    if (deltaNorm(delta) > longest)
+      throw invalidMessage('frame', 'magnitudes', "the update's norm exceeds the limit for this run");
     const isOwn = signature !== null && signer.verify(peerOf(origin), signedPart(run, origin, frame), signature);
-    if (!isOwn) throw invalid('signature', "is missing or was not made with the origin's key");
+    if (!isOwn) throw invalidMessage('frame', 'signature', "is missing or was not made with the origin's key");
     return read;
   }
 }
@@ -52,8 +54,4 @@ function signedPart(run: string, origin: OriginKey, frame: Frame): Uint8Array {
     Buffer.from(`murmuration update\n${run}\n${origin}\n`),
     encodeFrame({ ...frame, signature: null }),
   ]);
-}
-
-function invalid(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'frame', field, problem });
 }

@@ -65,29 +65,20 @@ const NAMES = 7;
 const RECEIVED = 8;
 
 const windowField = z.number().int().min(1).max(MAX_WINDOW_BYTES);
-const uint32Field = z
-  .number()
-  .int()
-  .min(0)
-  .max(2 ** 32 - 1);
-const placeField = uint32Field.max(RING_SIZE - 1);
-const placeInVector = z
-  .number()
-  .int()
-  .min(0)
-  .max(MAX_FEED_ORIGINS - 1);
+const placeField = z.uint32().max(RING_SIZE - 1);
+const placeInVector = z.uint32().max(MAX_FEED_ORIGINS - 1);
 const bytesField = z.instanceof(Uint8Array);
 
 /** zod tries the variants in order, so the most frequent comes first. */
 const receiverSchema = z.union([
   z.tuple([z.literal(TAKEN), windowField]),
-  z.tuple([z.literal(RECEIVED), windowField, uint32Field]),
+  z.tuple([z.literal(RECEIVED), windowField, z.uint32()]),
   z.tuple([
     z.literal(SUBSCRIBE),
     z.array(peerNameField).min(1).max(MAX_SCOPE_PEERS),
     bytesField,
     windowField,
-    uint32Field,
+    z.uint32(),
   ]),
   // A subscription to an arc of the ring. Here the peer list holds the excluded peers.
   z.tuple([
@@ -95,7 +86,7 @@ const receiverSchema = z.union([
     z.array(peerNameField).max(MAX_SCOPE_PEERS),
     bytesField,
     windowField,
-    uint32Field,
+    z.uint32(),
     placeField,
     placeField,
   ]),

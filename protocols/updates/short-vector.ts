@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import type { OriginKey } from '../../src/sum/origin.ts';
 import { leb128 } from '../../src/support/bytes.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, type MurmurError } from '../../src/support/errors.ts';
 import { MAX_COUNT } from '../tuples.ts';
 import { ALIAS_BYTES, MAX_DIFFERENCE_BYTES, MAX_FEED_ORIGINS } from './constants.ts';
 
@@ -58,5 +58,5 @@ function endOfDifference(bytes: Uint8Array, at: number): number {
 }
 
 function invalid(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'subscription', field: 'vector', problem });
+  return invalidMessage('subscription', 'vector', problem);
 }

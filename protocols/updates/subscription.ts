@@ -1,6 +1,6 @@
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, type MurmurError } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Channel } from '../network.ts';
 import { AliasedVector } from './aliased-vector.ts';
@@ -37,12 +37,9 @@ export interface SubscriptionComponents {
 
 /** The source's side of one feed. Sends updates to one receiver and tracks its acknowledgments. */
 export class Subscription {
+  readonly #components: SubscriptionComponents;
   readonly #channel: Channel;
-  readonly #log: UpdateLog;
-  readonly #batchTimer: BatchTimer;
-  readonly #onRemoteCount: SubscriptionComponents['onRemoteCount'];
   readonly #progress: Notifier;
-  readonly #onReceipt: SubscriptionComponents['onReceipt'];
   readonly #wake = new Notifier();
   #isInScope: ScopeTest = () => false;
   readonly #deliveries: Deliveries;
@@ -63,12 +60,9 @@ export class Subscription {
 
   /** @param progress notified whenever the receiver acknowledges updates */
   constructor(components: SubscriptionComponents, progress: Notifier) {
+    this.#components = components;
     this.#channel = components.channel;
-    this.#log = components.log;
-    this.#batchTimer = components.batchTimer;
-    this.#onRemoteCount = components.onRemoteCount;
     this.#progress = progress;
-    this.#onReceipt = components.onReceipt;
     const { log, merge } = components;
     const vectorEntry = (origin: OriginKey) => this.#vectorEntry(origin);
     const onPending = () => this.#wake.notify();
@@ -107,7 +101,7 @@ export class Subscription {
   /** Call after the log has been replaced. */
   logChanged(): void {
     this.#deliveries.reset();
-    for (const origin of this.#log.origins()) {
+    for (const origin of this.#components.log.origins()) {
       if (this.covers(authorOf(origin))) this.markPending(origin);
     }
   }
@@ -148,7 +142,7 @@ export class Subscription {
   /** Looks up a newly encountered origin in the receiver's version vector. */
   #vectorEntry(origin: OriginKey) {
     const place = this.#vector.recognize(origin);
-    if (place !== null) this.#onRemoteCount(origin, place.count);
+    if (place !== null) this.#components.onRemoteCount(origin, place.count);
     return place;
   }
 
@@ -157,12 +151,13 @@ export class Subscription {
       const message = decodeReceiverMessage(next.value, MAX_SUBSCRIPTION_BYTES);
       if (message.kind === 'subscribe') throw violation('only one subscription request is allowed per stream');
       if (message.kind === 'names') {
-        for (const [origin, count] of this.#vector.receiveNames(message.origins)) this.#onRemoteCount(origin, count);
+        for (const [origin, count] of this.#vector.receiveNames(message.origins))
+          this.#components.onRemoteCount(origin, count);
         continue;
       }
       if (message.kind === 'received') {
         this.#confirm(message.updates);
-        this.#onReceipt(message.timestamp);
+        this.#components.onReceipt(message.timestamp);
         continue;
       }
       this.#confirmed -= message.updates;
@@ -231,7 +226,7 @@ export class Subscription {
   /** Waits for the batch interval to end, so that updates accumulate for the next message. */
   #awaitBatchInterval(): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.#batchTimer.onIntervalEnd(resolve);
+      const cancel = this.#components.batchTimer.onIntervalEnd(resolve);
       this.#cancelBatchWait = () => {
         cancel();
         resolve();
@@ -266,5 +261,5 @@ function batchedBytes({ length }: Uint8Array): number {
 }
 
 function violation(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'subscription', field: 'kind', problem });
+  return invalidMessage('subscription', 'kind', problem);
 }

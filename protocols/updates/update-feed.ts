@@ -1,9 +1,9 @@
 import { type OriginKey, type PeerName, peerOf } from '../../src/sum/origin.ts';
 import { VersionVector } from '../../src/sum/version-vector.ts';
 import { batchesOf } from '../../src/support/batches.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, type MurmurError } from '../../src/support/errors.ts';
 import type { Clock } from '../../src/system/clock.ts';
-import type { Channel, Network } from '../network.ts';
+import type { Channel, Network, NetworkAndClock } from '../network.ts';
 import {
   CLOSE_TIMEOUT_MS,
   MAX_FEED_ORIGINS,
@@ -81,7 +81,7 @@ export class UpdateFeed {
   /** The channel's `bytesMoved` at the end of the last message. */
   #completeBytes = 0;
 
-  constructor(components: { network: Network; clock: Clock }, init: UpdateFeedInit) {
+  constructor(components: NetworkAndClock, init: UpdateFeedInit) {
     this.#network = components.network;
     this.#clock = components.clock;
     this.#init = init;
@@ -288,5 +288,5 @@ function aborted(signal: AbortSignal): Promise<null> {
 }
 
 function violation(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'update stream', field, problem });
+  return invalidMessage('update stream', field, problem);
 }

@@ -2,7 +2,7 @@ import type { Identity } from '../../src/sum/identity.ts';
 import type { OriginKey, PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
 import type { LogEntry, UpdateLog } from '../../src/sum/update-log.ts';
-import { isFailure, MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage, isFailure } from '../../src/support/errors.ts';
 import { Notifier } from '../../src/support/notifier.ts';
 import type { Clock } from '../../src/system/clock.ts';
 import type { Channel, Network } from '../network.ts';
@@ -165,7 +165,7 @@ export class UpdateSource {
     for (const subscription of this.#subscriptions) if (subscription.remote === remote) served++;
     if (served < MAX_SUBSCRIPTIONS_PER_PEER) return;
     const problem = `a peer may have at most ${MAX_SUBSCRIPTIONS_PER_PEER} subscriptions at a time`;
-    throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'subscription', field: 'count', problem });
+    throw invalidMessage('subscription', 'count', problem);
   }
 
   async #serve(channel: Channel): Promise<void> {

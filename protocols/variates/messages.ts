@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { PeerName } from '../../src/sum/origin.ts';
 import type { TensorLayout } from '../../src/sum/tensor-layout.ts';
-import { MurmurError } from '../../src/support/errors.ts';
+import { invalidMessage } from '../../src/support/errors.ts';
 import { packTuple } from '../flat-tuple.ts';
 import { countField, decodeTuple, MAX_NAME_CHARACTERS, peerNameField } from '../tuples.ts';
 
@@ -93,14 +93,15 @@ export function decodeAnnouncement(bytes: Uint8Array, sides: readonly Sides[]): 
     MAX_TOKENS,
   );
   if (packedRanks.length !== most.length || packedRanks.some((rank, tensor) => rank > most[tensor]!))
-    throw invalid('ranks', 'do not fit the model');
+    throw invalidMessage('variates', 'ranks', 'do not fit the model');
   const ranks = [...packedRanks];
-  if (payload.length !== payloadBytes(ranks, sides)) throw invalid('payload', 'has the wrong length');
+  if (payload.length !== payloadBytes(ranks, sides))
+    throw invalidMessage('variates', 'payload', 'has the wrong length');
   const values = new Float32Array(factorsLength(ranks, sides));
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
   for (const [vector, at] of vectorsOf({ ranks, values }, sides)) {
     const scale = view.getFloat32(at, true);
-    if (!Number.isFinite(Math.fround(2 * LEVELS * scale))) throw invalid('scale', 'is out of range');
+    if (!Number.isFinite(Math.fround(2 * LEVELS * scale))) throw invalidMessage('variates', 'scale', 'is out of range');
     for (let k = 0; k < vector.length; k++)
       vector[k] = scale * (((payload[at + SCALE_BYTES + (k >>> 1)]! >> (4 * (k & 1))) & 15) - LEVELS);
   }
@@ -127,8 +128,4 @@ function* vectorsOf({ ranks, values }: LowRankFactors, sides: readonly Sides[]):
       at += vectorBytes(length);
     }
   }
-}
-
-function invalid(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'variates', field, problem });
 }

@@ -1,6 +1,6 @@
 import type { Delta, Range } from '../sum/delta.ts';
 import type { TensorLayout } from '../sum/tensor-layout.ts';
-import { MurmurError } from '../support/errors.ts';
+import { invalidMessage, type MurmurError } from '../support/errors.ts';
 
 /** The context that the encoder and decoder share: the tensor layout, the partition and the fixed-point unit. */
 export interface CodecContext {
@@ -55,5 +55,5 @@ export interface UpdateCodec {
 
 /** Creates the error that a decoder throws for a malformed update. */
 export function invalidUpdate(field: 'code' | 'magnitudes' | 'payload', problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'update', field, problem });
+  return invalidMessage('update', field, problem);
 }

@@ -1,9 +1,9 @@
 import type { PartialByte } from '../kernels/dead-zone.ts';
-import { MurmurError } from '../support/errors.ts';
+import { invalidMessage, type MurmurError } from '../support/errors.ts';
 
 /** Creates the error that an entropy decoder throws for malformed input. */
 export function invalidCode(problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'code', field: 'payload', problem });
+  return invalidMessage('code', 'payload', problem);
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Operations on the unpruned entries of a vector, whose `positions` ascend. All other entries stay as they are. */
+import { countBelow } from '../support/count-below.ts';
 import { run, sliceOf, stripEntries, wordsOf } from './workspace.ts';
 
 /** Computes `into[positions] = values[positions]`. */
@@ -30,12 +31,7 @@ export function writeNearest(
 function forEachRange(positions: Uint32Array, visit: (part: Uint32Array, low: number, high: number) => void): void {
   for (let first = 0, end = 0; first < positions.length; first = end) {
     const low = positions[first]!;
-    const limit = low + stripEntries();
-    for (let beyond = positions.length; end < beyond;) {
-      const middle = (end + beyond) >>> 1;
-      if (positions[middle]! < limit) end = middle + 1;
-      else beyond = middle;
-    }
+    end = countBelow(positions, low + stripEntries());
     visit(positions.subarray(first, end), low, positions[end - 1]! + 1);
   }
 }

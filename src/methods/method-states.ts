@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Deserializer, Serializer } from 'node:v8';
 import * as z from 'zod';
-import { configError, MurmurError } from '../support/errors.ts';
+import { configError, invalidMessage } from '../support/errors.ts';
 import { positionOf, resumedAt } from '../support/random.ts';
 import { tryOrNull } from '../support/try-or-null.ts';
 import type { StatefulContext } from './definitions.ts';
@@ -45,7 +45,7 @@ export class MethodStates {
     try {
       this.#pending = savedSchema.parse(deserialize(bytes));
     } catch {
-      throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'checkpoint', field: 'state', problem: 'is corrupt' });
+      throw invalidMessage('checkpoint', 'state', 'is corrupt');
     }
     for (const key of this.#slots.keys()) this.#adopt(key);
     // The other slots belong to a pruner that the run no longer uses.
@@ -67,8 +67,7 @@ export function saveSlots(slots: readonly MethodSlot[]): Uint8Array {
 
 /** Replaces the contents of slots with another peer's. Throws MESSAGE_INVALID, and then changes nothing. */
 export function loadSlots(slots: readonly MethodSlot[], bytes: Uint8Array): void {
-  const invalid = (problem: string) =>
-    new MurmurError({ code: 'MESSAGE_INVALID', message: 'outer optimizer', field: 'state', problem });
+  const invalid = (problem: string) => invalidMessage('outer optimizer', 'state', problem);
   const saved = tryOrNull(() => z.array(slotSchema).length(slots.length).parse(deserialize(bytes)));
   if (saved === null) throw invalid('is corrupt');
   if (!slots.every(({ context }, index) => fits(saved[index]!.state, context.state)))

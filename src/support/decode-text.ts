@@ -1,4 +1,5 @@
 import { analyse } from 'chardet';
+import { tryOrNull } from './try-or-null.ts';
 
 /** Number of leading bytes by which `detectEncoding` recognizes UTF-16. */
 export const ENCODING_HEAD_BYTES = 4;
@@ -23,9 +24,5 @@ export function detectEncoding(head: Uint8Array, defaultEncoding: TextEncoding =
 
 /** Decodes a text file and strips its byte-order mark. Returns null if it is not valid UTF-8 or UTF-16. */
 export function decodeText(bytes: Uint8Array): string | null {
-  try {
-    return new TextDecoder(detectEncoding(bytes), { fatal: true }).decode(bytes);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => new TextDecoder(detectEncoding(bytes), { fatal: true }).decode(bytes));
 }

@@ -116,10 +116,24 @@ export function configError(field: string, problem: string, hint: string): Murmu
   return new MurmurError({ code: 'CONFIG_INVALID', field, problem, hint });
 }
 
+/** Returns the MESSAGE_INVALID error. `message` names the kind of message. */
+export function invalidMessage(message: string, field: string, problem: string): MurmurError {
+  return new MurmurError({ code: 'MESSAGE_INVALID', message, field, problem });
+}
+
 export function backendUnavailable(backend: string, problem: string, hint: string): MurmurError {
   return new MurmurError({ code: 'BACKEND_UNAVAILABLE', backend, problem, hint });
 }
 
 export function peerFailed(peer: string, problem: string, hint: string): MurmurError {
   return new MurmurError({ code: 'PEER_FAILED', peer, problem, hint });
+}
+
+export function timedOut(waitedFor: string, timeoutMs: number, hint: string): MurmurError {
+  return new MurmurError({ code: 'TIMED_OUT', waitedFor, timeoutMs, hint });
+}
+
+/** Creates the error for a state folder or file that cannot be used. */
+export function stateError(path: string, problem: string, hint: string): MurmurError {
+  return new MurmurError({ code: 'STATE_UNUSABLE', path, problem, hint });
 }

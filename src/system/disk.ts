@@ -130,7 +130,7 @@ async function replace(path: string, content: Uint8Array | AsyncIterable<Uint8Ar
   } catch (error) {
     if (systemCode(error) === undefined) throw error;
     const { cause, hint } = explainWriteError(error, folder, 'use another folder');
-    throw unwritable(path, `${hint} (${cause})`);
+    throw new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint: `${hint} (${cause})` });
   } finally {
     if (draftFolder !== undefined) await rm(draftFolder, { recursive: true, force: true });
   }
@@ -152,10 +152,6 @@ function readFailure(error: unknown, path: string, kind: 'file' | 'folder'): unk
   if (code === undefined) return error;
   const hint = `make the ${kind} readable (${code})`;
   return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, problem: 'cannot be read', hint });
-}
-
-function unwritable(path: string, hint: string): MurmurError {
-  return new MurmurError({ code: 'DATA_MISSING', field: 'data.path', path, hint });
 }
 
 function tooLarge(file: string, size: number, maxBytes: number): MurmurError {

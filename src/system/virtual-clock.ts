@@ -1,4 +1,4 @@
-import { MurmurError } from '../support/errors.ts';
+import { timedOut } from '../support/errors.ts';
 import type { Clock } from './clock.ts';
 
 interface Event {
@@ -189,8 +189,4 @@ export class VirtualClock implements Clock {
 
 function isBefore(a: Event, b: Event): boolean {
   return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
-}
-
-function timedOut(waitedFor: string, timeoutMs: number, hint: string): MurmurError {
-  return new MurmurError({ code: 'TIMED_OUT', waitedFor, timeoutMs, hint });
 }

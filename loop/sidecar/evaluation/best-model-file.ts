@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { stateError, withStateErrors } from '../../../peer/checkpoint/checkpoint-store.ts';
+import { withStateErrors } from '../../../peer/checkpoint/checkpoint-store.ts';
 import type { Site } from '../../../protocols/evaluation/messages.ts';
 import type { TensorSpec } from '../../../src/sum/tensor-layout.ts';
+import { stateError } from '../../../src/support/errors.ts';
 import { contentOfFile, piecesOf, type Spool, sectionOf } from '../../../src/support/spool.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import { headerLineOf, tensorSpecsSchema } from './stored-tensors.ts';

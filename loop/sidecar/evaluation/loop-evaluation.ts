@@ -3,7 +3,7 @@ import type { Region } from '../../../peer/accumulator/region.ts';
 import type { ReplicaWeights } from '../../../peer/accumulator/vectors/replica-weights.ts';
 import type { Engine } from '../../../peer/engine/engine.ts';
 import { evaluationTopic, type Result, type Scores, type Site } from '../../../protocols/evaluation/messages.ts';
-import type { Network } from '../../../protocols/network.ts';
+import type { NetworkAndClock } from '../../../protocols/network.ts';
 import { fetchRegion } from '../../../protocols/tensors/tensor-fetch.ts';
 import { manifestDigest } from '../../../src/config/run-identity.ts';
 import { MAX_PEERS, type SwarmConfig } from '../../../src/config/swarm-config.ts';
@@ -13,7 +13,6 @@ import { rejectOnAbort } from '../../../src/support/linked-abort.ts';
 import { firstNotified, Timeout } from '../../../src/support/notifier.ts';
 import { runInSlices } from '../../../src/support/sliced-task.ts';
 import { type CreateSpool, type ReadableBytes, type Spool, sectionOf } from '../../../src/support/spool.ts';
-import type { Clock } from '../../../src/system/clock.ts';
 import type { ModelLayout, ModelTensor } from '../model-layout.ts';
 import type { BestModelKeeper } from './best-model.ts';
 import { lossOf } from './pooling.ts';
@@ -42,9 +41,7 @@ const MIN_PATIENCE_MS = 30_000;
 /** Another peer's untrained tensors may take this many times the size of this peer's model, plus this many bytes. */
 const MAX_FETCHED = { models: 4, bytes: 2 ** 25 };
 
-export interface LoopEvaluationComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface LoopEvaluationComponents extends NetworkAndClock {
   readonly createSpool: CreateSpool;
   readonly engine: Engine;
   readonly accumulator: AccumulatorHost;

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
 import {
   type Criterion,
@@ -13,12 +13,11 @@ import {
   type Ticket,
   type Waiting,
 } from '../../../protocols/evaluation/messages.ts';
-import type { Network } from '../../../protocols/network.ts';
+import type { NetworkAndClock } from '../../../protocols/network.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import { isFailure } from '../../../src/support/errors.ts';
 import { firstNotified, Notifier, Timeout } from '../../../src/support/notifier.ts';
 import { RateLimit } from '../../../src/support/rate-limit.ts';
-import type { Clock } from '../../../src/system/clock.ts';
 import { pool } from './pooling.ts';
 
 /** Gossip may lose a message, so a peer repeats its own at this interval for as long as it waits. */
@@ -27,9 +26,7 @@ const REPEAT_MS = 1_000;
 const GRACE_MS = 5_000;
 const MESSAGE_RATE = { perSecond: 200, burst: 2 * MAX_PARTICIPANTS };
 
-export interface RendezvousComponents {
-  readonly network: Network;
-  readonly clock: Clock;
+export interface RendezvousComponents extends NetworkAndClock {
   readonly node: SwarmNode;
 }
 
@@ -78,10 +75,7 @@ export class Rendezvous {
   async meet(rank: number, buffers: Opening['buffers'], { ms, signal }: Patience): Promise<Meeting> {
     const { node, clock } = this.#components;
     const deadlineMs = clock.nowMs() + ms;
-    this.#ticket = createHash('sha256')
-      .update(`${node.identity.origin}/${this.#count++}`)
-      .digest()
-      .readUIntBE(0, 6);
+    this.#ticket = hash('sha256', `${node.identity.origin}/${this.#count++}`, 'buffer').readUIntBE(0, 6);
     this.#meeting = null;
     const call = (): Waiting => {
       const own = { ticket: this.#ticket, origin: node.identity.origin, published: node.exchange.published };

@@ -1,15 +1,14 @@
-import type { Network } from '../../../protocols/network.ts';
+import type { NetworkAndClock } from '../../../protocols/network.ts';
 import { fetchDescription } from '../../../protocols/tensors/tensor-fetch.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
 import type { TensorLayout } from '../../../src/sum/tensor-layout.ts';
 import { configError, isFailure, MurmurError } from '../../../src/support/errors.ts';
-import type { Clock } from '../../../src/system/clock.ts';
 import { firstDifference } from '../model-layout.ts';
 import { describeRun } from '../storage/run-record.ts';
 
 /** Explains a failed handshake by the run's name or by the first tensor that differs. Returns null if neither does. */
 export async function explainMismatch(
-  components: { readonly network: Network; readonly clock: Clock },
+  components: NetworkAndClock,
   peer: PeerName,
   ours: { readonly name: string | null; readonly layout: TensorLayout },
 ): Promise<MurmurError | null> {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { type Region, RegionWriter } from '../../../peer/accumulator/region.ts';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
-import type { Network } from '../../../protocols/network.ts';
+import type { NetworkAndClock } from '../../../protocols/network.ts';
 import type { BestScore, FinalDigests } from '../../../protocols/status/messages.ts';
 import type {
   DescribedTensor,
@@ -18,7 +18,6 @@ import { asBytes } from '../../../src/support/bytes.ts';
 import { configError } from '../../../src/support/errors.ts';
 import { MemorySpool } from '../../../src/support/memory-spool.ts';
 import { type CreateSpool, piecesOf, sectionOf } from '../../../src/support/spool.ts';
-import type { Clock } from '../../../src/system/clock.ts';
 import { type ModelLayout, type ModelTensor, shapeText, sortedByName } from '../model-layout.ts';
 import { poolStatistics } from './pooled-statistics.ts';
 
@@ -37,10 +36,8 @@ export interface TensorHolder {
   fetch(region: RegionName): Promise<Region>;
 }
 
-export interface RemoteHolderComponents {
+export interface RemoteHolderComponents extends NetworkAndClock {
   readonly node: Pick<SwarmNode, 'members' | 'reporter'>;
-  readonly network: Network;
-  readonly clock: Clock;
   readonly createSpool: CreateSpool;
 }
 

@@ -1,14 +1,13 @@
 import { lostSwarmError, lostTrainers } from '../../../peer/catch-up/lost-swarm.ts';
-import { stateError } from '../../../peer/checkpoint/checkpoint-store.ts';
 import type { SwarmNode } from '../../../peer/engine/swarm-node.ts';
 import { startupTimeoutMs } from '../../../peer/membership/bootstrap.ts';
 import { byCapacity, type Member } from '../../../peer/membership/member.ts';
-import type { Network } from '../../../protocols/network.ts';
+import type { NetworkAndClock } from '../../../protocols/network.ts';
 import type { Description, Launch, RegionName } from '../../../protocols/tensors/messages.ts';
 import type { PeerName } from '../../../src/sum/origin.ts';
-import { configError, isFailure, type MurmurError } from '../../../src/support/errors.ts';
+import { configError, isFailure, type MurmurError, stateError } from '../../../src/support/errors.ts';
 import type { CreateSpool } from '../../../src/support/spool.ts';
-import { type Clock, sleep } from '../../../src/system/clock.ts';
+import { sleep } from '../../../src/system/clock.ts';
 import { requireSameConstants } from './same-start.ts';
 import { remoteHolder, type SharedTensors } from './shared-tensors.ts';
 import { isCommitted, losesOnlyCopy, precedenceAmong } from './start-precedence.ts';
@@ -16,10 +15,8 @@ import { isCommitted, losesOnlyCopy, precedenceAmong } from './start-precedence.
 const RETRY_MS = 200;
 const MAX_TRIES = 50;
 
-export interface AgreementComponents {
+export interface AgreementComponents extends NetworkAndClock {
   readonly node: SwarmNode;
-  readonly network: Network;
-  readonly clock: Clock;
   readonly createSpool: CreateSpool;
   readonly tensors: SharedTensors;
 }

@@ -5,10 +5,10 @@ import {
   type CheckpointStore,
   checkpointFile,
   type EncodedCheckpoint,
-  stateError,
   withStateErrors,
 } from '../../../peer/checkpoint/checkpoint-store.ts';
 import type { Description, RegionName } from '../../../protocols/tensors/messages.ts';
+import { stateError } from '../../../src/support/errors.ts';
 import { type CreateSpool, contentOfFile, piecesOf, type ReadableBytes } from '../../../src/support/spool.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 import type { SharedTensors } from '../joining/shared-tensors.ts';

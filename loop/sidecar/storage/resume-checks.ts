@@ -1,4 +1,4 @@
-import { stateError } from '../../../peer/checkpoint/checkpoint-store.ts';
+import { stateError } from '../../../src/support/errors.ts';
 import { formatCount } from '../../../src/support/format.ts';
 
 /** Where a run has finished. */

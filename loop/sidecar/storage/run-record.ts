@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import * as z from 'zod';
-import { stateError, withStateErrors } from '../../../peer/checkpoint/checkpoint-store.ts';
+import { withStateErrors } from '../../../peer/checkpoint/checkpoint-store.ts';
 import { MAX_RUN_NAME_LENGTH } from '../../../protocols/tensors/messages.ts';
+import { stateError } from '../../../src/support/errors.ts';
 import type { Disk } from '../../../src/system/disk.ts';
 
 const FILE = 'run.json';

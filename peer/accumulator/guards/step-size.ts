@@ -17,8 +17,8 @@ export function sampleEntries(values: Float32Array | Int32Array): number[] {
   return sample;
 }
 
-/** Returns the norm of the step from `before` to `after`, as a fraction of the norm of `weights`. */
-export function relativeStep(before: readonly number[], after: readonly number[], weights = before): number {
+/** Returns the norm of the step from `before` to `after`, as a fraction of the norm of `before`. */
+export function relativeStep(before: readonly number[], after: readonly number[]): number {
   const step = Math.hypot(...after.map((value, k) => value - before[k]!));
-  return step / Math.max(Math.hypot(...weights), MIN_WEIGHT_SCALE * Math.sqrt(weights.length));
+  return step / Math.max(Math.hypot(...before), MIN_WEIGHT_SCALE * Math.sqrt(before.length));
 }

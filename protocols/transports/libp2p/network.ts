@@ -84,14 +84,11 @@ class Libp2pNetwork implements ProbingNetwork {
   readonly self: PeerName;
   readonly signer: Signer;
   readonly relays: ReadonlySet<PeerName>;
+  readonly #components: NetworkComponents;
   readonly #node: Libp2p<Services>;
-  readonly #counter: SocketCounter;
-  readonly #meter: TrafficMeter;
-  readonly #shaper: UploadShaper | null;
   readonly #listen: readonly string[];
   readonly #gossip: Gossip;
   readonly #keyProbe: KeyProbe;
-  readonly #relaying: Relaying;
   readonly #lan: LanDiscovery | null;
   readonly #monitor: PathMonitor;
   readonly #peers: ConnectedPeers;
@@ -99,18 +96,13 @@ class Libp2pNetwork implements ProbingNetwork {
   readonly #handlersReady: Promise<void>[] = [];
   #stopped: Promise<void> | null = null;
 
-  constructor(
-    { node, counter, meter, shaper, relaying, signer }: NetworkComponents,
-    { listen, sharedKey, allowed, lan = null }: Libp2pNetworkInit,
-  ) {
+  constructor(components: NetworkComponents, { listen, sharedKey, allowed, lan = null }: Libp2pNetworkInit) {
+    const { node, signer } = components;
+    this.#components = components;
     this.self = node.peerId.toString();
     this.signer = signer;
     this.#node = node;
-    this.#counter = counter;
-    this.#meter = meter;
-    this.#shaper = shaper;
     this.#listen = listen;
-    this.#relaying = relaying;
     this.#monitor = new PathMonitor(node);
     this.#keyProbe = new KeyProbe(node.logger, sharedKey);
     // Create this before adding the listeners below, so that anything they publish also reaches the new neighbor.
@@ -127,7 +119,7 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   get addresses(): readonly string[] {
-    const circuits = this.#relaying.relays.map((relay) => `${relay}/p2p-circuit/p2p/${this.self}`);
+    const circuits = this.#components.relaying.relays.map((relay) => `${relay}/p2p-circuit/p2p/${this.self}`);
     const own = this.#node.services.addresses.all();
     return circuits.length === 0 ? own : [...own.slice(0, STATUS_MAX_ADDRESSES - circuits.length), ...circuits];
   }
@@ -142,10 +134,11 @@ class Libp2pNetwork implements ProbingNetwork {
   }
 
   traffic(): Traffic {
-    const traffic = this.#counter.traffic();
-    const sentByKind = this.#meter.sentByKind(traffic.bytesSent);
-    const { transfers = 0, circuits = 0 } = this.#shaper?.pacedBytes ?? {};
-    const bulkBytesMoved = sentByKind.updates + this.#meter.updateBytesReceived + transfers + circuits;
+    const { counter, meter, shaper } = this.#components;
+    const traffic = counter.traffic();
+    const sentByKind = meter.sentByKind(traffic.bytesSent);
+    const { transfers = 0, circuits = 0 } = shaper?.pacedBytes ?? {};
+    const bulkBytesMoved = sentByKind.updates + meter.updateBytesReceived + transfers + circuits;
     return { ...traffic, sentByKind, bulkBytesMoved, pacedRelayBytes: circuits };
   }
 
@@ -161,7 +154,7 @@ class Libp2pNetwork implements ProbingNetwork {
     }
     this.#node.services.addresses.confirm();
     this.#gossip.start();
-    this.#relaying.connect();
+    this.#components.relaying.connect();
     await this.#lan?.start();
   }
 
@@ -235,7 +228,7 @@ class Libp2pNetwork implements ProbingNetwork {
   /** Closes connections before stopping the node, because a stopped node emits no disconnect events. */
   async #shutDown(): Promise<void> {
     this.#monitor.stop();
-    this.#relaying.stop();
+    this.#components.relaying.stop();
     this.#node.services.dialer.stop();
     await this.#lan?.stop();
     const connections = this.#node.getConnections();
@@ -255,7 +248,8 @@ class Libp2pNetwork implements ProbingNetwork {
   /** Only accepted channels are paced, because bulk data always answers a request. */
   #accept(peer: PeerName, stream: Stream, options: ChannelOptions): Channel {
     const trafficClass = trafficClassOf(stream.protocol);
-    if (this.#shaper !== null && trafficClass !== null) pace(stream, this.#shaper, trafficClass);
+    const { shaper } = this.#components;
+    if (shaper !== null && trafficClass !== null) pace(stream, shaper, trafficClass);
     return new StreamChannel(peer, stream, options);
   }
 

@@ -8,7 +8,7 @@ export class NetworkPartitions {
   #from = nobody;
   #to = nobody;
   /** Incremented by every call to `block`. */
-  #blockCount = 0;
+  blockCount = 0;
 
   /** Partitions these peers from all others. An empty list heals the partition. */
   partition(names: readonly PeerName[]): void {
@@ -19,11 +19,7 @@ export class NetworkPartitions {
   block(from: readonly PeerName[], to: readonly PeerName[]): void {
     this.#from = new Set(from);
     this.#to = new Set(to);
-    this.#blockCount++;
-  }
-
-  get blockCount(): number {
-    return this.#blockCount;
+    this.blockCount++;
   }
 
   /** Returns whether two peers are on opposite sides of the partition. */

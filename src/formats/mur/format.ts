@@ -1,5 +1,5 @@
 import type { TensorSlot } from '../../config/variable-layout.ts';
-import { MurmurError } from '../../support/errors.ts';
+import { invalidMessage, type MurmurError } from '../../support/errors.ts';
 
 /** The file signature: "mur" in ASCII. */
 export const MAGIC: Uint8Array = Uint8Array.of(0x6d, 0x75, 0x72);
@@ -31,7 +31,7 @@ export function maxPayloadBytes({ size }: Pick<TensorSlot, 'size'>): number {
 
 /** Creates an error for malformed contents. `readContainer` converts it to FILE_INVALID and adds the file name. */
 export function invalidContainer(field: string, problem: string): MurmurError {
-  return new MurmurError({ code: 'MESSAGE_INVALID', message: 'container', field, problem });
+  return invalidMessage('container', field, problem);
 }
 
 export function truncated(length: number): MurmurError {

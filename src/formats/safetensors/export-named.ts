@@ -63,9 +63,7 @@ export function quantizationConfig({ tensors }: NamedHeader, packed: ReadonlySet
     const isChannel = grid!.groupSize === shape[1] && !groupSizes.has(grid!.groupSize);
     const grouping = isChannel ? { strategy: 'channel' } : { strategy: 'group', group_size: grid!.groupSize };
     const weights = { num_bits: grid!.bits, type: 'int', symmetric: true, ...grouping };
-    const key = JSON.stringify(weights);
-    if (!groups.has(key)) groups.set(key, { targets: [], weights });
-    groups.get(key)!.targets.push(name.slice(0, -WEIGHT.length));
+    groups.getOrInsert(JSON.stringify(weights), { targets: [], weights }).targets.push(name.slice(0, -WEIGHT.length));
   }
   return {
     quant_method: 'compressed-tensors',

@@ -65,8 +65,7 @@ class Mixing implements Coordinator {
       self: network.self,
       others: () =>
         members
-          .live()
-          .map(({ name }) => name)
+          .liveNames()
           .filter((peer) => network.connected.has(peer))
           .sort(),
       random,

@@ -2,7 +2,7 @@ import type { Connection, Stream } from '@libp2p/interface';
 import * as z from 'zod';
 import type { PeerName } from '../../../../src/sum/origin.ts';
 import { packTuple } from '../../../flat-tuple.ts';
-import { streamClosed } from '../../../network.ts';
+import { answerOnce, streamClosed } from '../../../network.ts';
 import { decodeTuple, peerNameField } from '../../../tuples.ts';
 import { StreamChannel } from '../stream-channel.ts';
 import { MAX_LISTED_PEERS } from './constants.ts';
@@ -14,13 +14,7 @@ const listSchema = z.array(peerNameField).max(MAX_LISTED_PEERS);
 
 export async function sendPeerList(stream: Stream, remote: PeerName, peers: readonly PeerName[]): Promise<void> {
   const channel = new StreamChannel(remote, stream, { maxMessageBytes: 0 });
-  try {
-    await channel.send(packTuple(peers.slice(0, MAX_LISTED_PEERS)));
-    await channel.close();
-  } catch {
-    // The requester has disconnected.
-    channel.abort();
-  }
+  await answerOnce(channel, packTuple(peers.slice(0, MAX_LISTED_PEERS)));
 }
 
 /** Asks a relay for its peers. Throws if it does not answer with a valid list. */
