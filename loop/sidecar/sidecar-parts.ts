@@ -7,8 +7,10 @@ import type { OwnLoopRun } from '../../peer/events/events.ts';
 import type { StreamCosts } from '../../peer/planner/round-plan.ts';
 import type { Streaming } from '../../peer/planner/time-to-result.ts';
 import { ClosingPasses } from '../../peer/sync/closing/closing-passes.ts';
+import type { Flusher } from '../../peer/sync/flusher.ts';
 import { PartitionSync } from '../../peer/sync/partition-sync.ts';
 import { streamPlanningOf } from '../../peer/sync/stream-settings.ts';
+import type { ControlVariates } from '../../peer/sync/variates/control-variates.ts';
 import type { Criterion } from '../../protocols/evaluation/messages.ts';
 import type { Description, Launch, RegionName } from '../../protocols/tensors/messages.ts';
 import { serveTensors } from '../../protocols/tensors/tensor-source.ts';
@@ -88,7 +90,26 @@ export interface SidecarInit extends Pick<EngineInit, 'config' | 'shard' | 'iden
   readonly state: string | null;
 }
 
-export type SidecarParts = Readonly<ReturnType<typeof createSidecarParts>>;
+export interface SidecarParts {
+  readonly engine: Engine;
+  readonly host: AccumulatorHost;
+  readonly tensors: SharedTensors;
+  readonly weights: ReplicaWeights;
+  readonly sync: LoopSync;
+  readonly loaded: LoadedWeights;
+  readonly status: LoopStatusBoard;
+  readonly probe: LoopProbe | null;
+  readonly variates: ControlVariates | null;
+  readonly evaluation: LoopEvaluation;
+  readonly best: BestModelKeeper | null;
+  readonly monitor: StepMonitor;
+  readonly flusher: Flusher;
+  readonly ending: LoopEnding;
+  readonly compression: LoopCompression | null;
+  readonly state: LoopState | null;
+  /** Registers the protocol handlers and the accumulator's listeners. Call it before the engine joins. */
+  readonly start: () => void;
+}
 
 /**
  * Creates and connects the parts of a sidecar.
@@ -99,7 +120,7 @@ export function createSidecarParts(
   components: SidecarComponents,
   init: SidecarInit,
   supervise: (task: Promise<unknown>) => void,
-) {
+): SidecarParts {
   const { network, clock, createSpool, yieldToIo, pool = inlinePool } = components;
   const { config, model, identity, budget, launch, framework, maxSteps, batchSize, isAccelerated = false } = init;
   const parameters = config.layout.size;
@@ -286,7 +307,6 @@ export function createSidecarParts(
     );
   };
   return {
-    /** Registers the protocol handlers and the accumulator's listeners. Call it before the engine joins. */
     start,
     engine,
     host,
