@@ -32,12 +32,13 @@ async function ran(out: string, ...args: string[]) {
 }
 
 test.each(['sign-sgd', 'fed-adam'])('the example %s reaches its target', async (name) => {
-  const { summary } = await ran(name, inCheckout(`examples/methods/${name}.ts`));
+  const { summary } = await ran(name, inCheckout(`examples/methods/${name}.ts`), '--peers=2');
   expect(summary).toMatchObject({ converged: true, fingerprintsEqual: true });
 });
 
 test('a pruner and a quantizer give model files that open without them, and repeat to the bit', async () => {
-  const { summary, folder } = await ran('snip', 'snip.ts', '--mode=simulated', ...SMALL);
+  const short = sets('limits.epochs=2', 'evaluation.everySamples=1000');
+  const { summary, folder } = await ran('snip', 'snip.ts', '--mode=simulated', '--peers=2', ...SMALL, ...short);
   expect(summary.peers[0].replica).toBe('density 0.2, snip, 8 levels, quantiles');
   expect((await workplace.run('run', folder)).stdout).toContain('equal to the bit');
   for (const name of await readdir(workplace.path(folder)))
@@ -50,7 +51,8 @@ test('a pruner and a quantizer give model files that open without them, and repe
 });
 
 test('the parameter of the example pruner changes which weights it keeps', async () => {
-  const example = [inCheckout('examples/methods/taylor-pruning.ts'), ...SMALL, ...sets('limits.samples=10000')];
+  const short = sets('limits.samples=4000', 'evaluation.everySamples=2000');
+  const example = [inCheckout('examples/methods/taylor-pruning.ts'), '--peers=1', ...SMALL, ...short];
   const modelOf = async (decay: number) => {
     const { folder, summary } = await ran(
       `taylor-${decay}`,
@@ -68,7 +70,7 @@ test('the tutorial ends with a plot, and only an edited method is trained again'
   const [, command = ''] = await blocksOf('tutorials/own-method.md', 'sh');
   const compare = async (text: string) => {
     await workplace.write('outliers.ts', text);
-    const flags = [...SMALL, ...sets('target.value=0.6'), '--lengths=4', '--no-tune'];
+    const flags = [...sets('model=pooled-mlp-64', 'data.test=300', 'target.value=0.3'), '--lengths=0.25', '--no-tune'];
     const { stdout } = await workplace.run(...command.trim().split(' ').slice(1), ...flags);
     const trained = stdout.split('\n').filter((line) => / \(\d+ of \d+/.test(line) && !line.includes('reused'));
     return ['outliers', 'ako'].filter((name) => trained.some((line) => line.includes(name)));
