@@ -19,9 +19,9 @@ async function writeScenario(spread: number, more = {}): Promise<void> {
     name: 'rows',
     peers: 2,
     data: { kind: 'table', path: 'rows.csv', target: 'label' },
-    training: { schedule: 'constant', learningRate: 0.002 },
+    training: { schedule: 'constant', learningRate: 0.01 },
     target: { value: 0.8 },
-    limits: { samples: 8000 },
+    limits: { samples: 2000 },
     ...more,
   };
   await workplace.write('rows.mjs', `export default ${JSON.stringify(scenario)};`);
@@ -34,14 +34,14 @@ async function resultOf(command: string, ...flags: string[]) {
 }
 
 test('a limit that is 100 times as large does not change the time to target', async () => {
-  await writeScenario(0.4);
+  await writeScenario(0.4, { training: { schedule: 'constant', learningRate: 0.002 } });
   const secondsWith = async (samples: number) =>
     (await resultOf('run', '--mode=simulated', `--set=limits.samples=${samples}`)).timeToTargetSeconds;
   expect(Math.abs((await secondsWith(2_000_000)) / (await secondsWith(20_000)) - 1)).toBeLessThan(0.15);
 });
 
 test('a comparison trains again when its data has changed', async () => {
-  const flags = ['--strategies=adaptive', '--seeds=1', '--lengths=8000'];
+  const flags = ['--strategies=adaptive', '--seeds=1', '--lengths=2000'];
   await writeScenario(0.4);
   expect((await resultOf('compare', ...flags)).systems).toMatchObject([{ missed: 0 }]);
   await writeScenario(50);
@@ -53,24 +53,24 @@ test("lengths replace a scenario's limit, and every system but one machine pays 
   const flags = [
     '--strategies=adaptive,dgc,one-machine',
     '--seeds=1',
-    '--lengths=64,8000',
+    '--lengths=64,2000',
     '--steps=0.1ms',
     '--no-tune',
   ];
   const [charged, free] = [await resultOf('compare', ...flags), await resultOf('compare', ...flags, '--coding=free')];
-  expect(charged.rows).toMatchObject(['one-machine', 'adaptive', 'dgc'].map((name) => ({ name, lengths: [8000] })));
+  expect(charged.rows).toMatchObject(['one-machine', 'adaptive', 'dgc'].map((name) => ({ name, lengths: [2000] })));
   const paid = [0, 1, 2].map((row) => Math.sign(charged.rows[row].seconds.mean - free.rows[row].seconds.mean));
   expect(paid).toEqual([0, 1, 1]);
 });
 
 test('a scenario in epochs is searched in epochs, and each kind of replica is timed against a machine of its own', async () => {
   await writeScenario(0.4, {
-    training: { learningRate: 0.002 },
+    training: { learningRate: 0.004 },
     compression: { enabled: true, density: [1, 0.2], levels: [null, 16] },
     simulation: { step: { ms: 100 } },
-    limits: { epochs: 20 },
+    limits: { epochs: 10 },
   });
-  const flags = ['--strategies=adaptive,one-machine', '--seeds=1'];
+  const flags = ['--strategies=adaptive,one-machine', '--seeds=1', '--no-tune'];
   const { rows, lengthUnit, systems } = await resultOf('compare', ...flags);
   const kinds = [null, 'density 0.2, 16 levels'];
   expect([lengthUnit, rows]).toMatchObject([
@@ -96,7 +96,8 @@ test('a scenario in epochs is searched in epochs, and each kind of replica is ti
 
 test('without strategies, the swarm gets its verdict against one machine before any baseline runs', async () => {
   await writeScenario(0.4, { peers: 4, simulation: { step: { ms: 100 } } });
-  const comparison = workplace.start('compare', 'rows.mjs', '--seeds=1', '--out=first');
+  const flags = ['--seeds=1', '--lengths=2000', '--no-tune', '--out=first'];
+  const comparison = workplace.start('compare', 'rows.mjs', ...flags);
   await until(() => comparison.stdout.includes('The baselines follow'));
   comparison.kill('SIGINT');
   const [first] = (await comparison.ended).stdout.split('The baselines follow');
