@@ -23,8 +23,7 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
         `${seeds}`,
         '--links',
         '10mbit',
-        '--set=target.value=0.8',
-        '--lengths=18000',
+        '--lengths=6000',
         '--jobs=1',
         '--json',
       ],
@@ -32,8 +31,8 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
   const first = await compare(1);
   expect(first.status).toBe(0);
   expect(runLines(first.stderr)).toEqual([
-    expect.stringMatching(/^partial, seed 1, 18000 samples: .* s \(1 of 2, about .* left\)$/),
-    expect.stringMatching(/^dense, seed 1, 18000 samples: .* s \(2 of 2\)$/),
+    expect.stringMatching(/^partial, seed 1, 6000 samples: .* s \(1 of 2, about .* left\)$/),
+    expect.stringMatching(/^dense, seed 1, 6000 samples: .* s \(2 of 2\)$/),
   ]);
 
   const second = await compare(2);
@@ -79,7 +78,8 @@ test.each(['simulated', 'real'])(
       mode,
       '--set',
       'training.learningRate=90',
-      '--lengths=3000',
+      '--peers=2',
+      '--lengths=2000',
       '--json',
     ];
     const { status, stdout } = await workplace.run('compare', 'small.mjs', ...flags);

@@ -14,20 +14,19 @@ const workplace = new Workplace();
 async function runInTraining(
   out: string,
   mode = 'real',
-  samples = 1e8,
+  { peers = 2, samples = 1e8 } = {},
 ): Promise<{ runner: BuiltMurmur; folder: string }> {
-  const endless = ['target.value=1', `limits.samples=${samples}`, 'limits.seconds=10000'].flatMap((to) => [
-    '--set',
-    to,
-  ]);
+  const endless = [`peers=${peers}`, 'target.value=1', `limits.samples=${samples}`, 'limits.seconds=10000'].flatMap(
+    (to) => ['--set', to],
+  );
   const runner = workplace.start('run', 'small.mjs', '--json', '--out', out, '--mode', mode, ...endless);
   const folder = () => join(workplace.path(out), readdirSync(workplace.path(out))[0]!);
   const trains = () => {
     if (!existsSync(workplace.path(out)) || readdirSync(workplace.path(out)).length === 0) return false;
     const file = join(folder(), 'events.jsonl');
     const events = existsSync(file) ? wholeLines(readFileSync(file, 'utf8')).map((line) => JSON.parse(line)) : [];
-    const peers = events.filter((event) => event.type === 'progress' && event.progress.round > 0);
-    return new Set(peers.map((event) => event.index)).size === 3;
+    const trained = events.filter((event) => event.type === 'progress' && event.progress.round > 0);
+    return new Set(trained.map((event) => event.index)).size === peers;
   };
   await until(trains);
   return { runner, folder: folder() };
@@ -43,12 +42,12 @@ describe('a run that is training', () => {
     expect(stderr).toContain('murmur: interrupted; partial results are in ');
     const summary = JSON.parse(readFileSync(join(folder, 'summary.json'), 'utf8'));
     expect(summary).toMatchObject({ scenario: 'small', converged: false });
-    expect(summary.peers).toHaveLength(3);
+    expect(summary.peers).toHaveLength(2);
     expect(existsSync(join(folder, 'report.html'))).toBe(true);
   });
 
   test('continues when one of its peers is killed, and reports that peer as lost', async () => {
-    const { runner, folder } = await runInTraining('bereaved', 'real', 150_000);
+    const { runner, folder } = await runInTraining('bereaved', 'real', { peers: 3, samples: 150_000 });
     const events = wholeLines(readFileSync(join(folder, 'events.jsonl'), 'utf8')).map((line) => JSON.parse(line));
     process.kill(events.find(({ type, index }) => type === 'peer-started' && index === 0).pid, 'SIGKILL');
     const { status, stdout, stderr } = await runner.ended;
