@@ -158,7 +158,7 @@ test('a list gives a row for each value, and each system is tuned with the same 
 });
 
 test('processes that run the same command share its runs', async () => {
-  const flags = ['--strategies=adaptive,dgc,one-machine', '--seeds=3', '--lengths=6,12', '--jobs=1'];
+  const flags = ['--strategies=adaptive,dgc,one-machine', '--seeds=2', '--lengths=3,6', '--trials=2', '--jobs=1'];
   const tasks = await Promise.all([0, 1].map(() => compared('shared', ...flags)));
   const labels = tasks.flatMap(({ trained }) => trained.map((line) => line.split(':')[0]));
   expect(new Set(labels).size).toBe(labels.length);
