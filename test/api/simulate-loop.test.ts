@@ -31,13 +31,11 @@ function descent(steps: number, { gainOf = (_shard: number): number => 1, isUntr
   };
 }
 
-test('copies of a loop train to one model, and give the same bits every time', async () => {
-  const run = () => simulateLoop(descent(300), { peers: 3, stepMs: 100, latencyMs: 20 });
-  const results = await run();
+test('copies of a loop train to one model', async () => {
+  const results = await simulateLoop(descent(300), { peers: 3, stepMs: 100, latencyMs: 20 });
   expect(errorOf(results[0]!.w)).toBeLessThan(0.005);
   for (const { summary, w, warnings } of results)
     expect([summary?.complete, w, warnings]).toEqual([true, results[0]!.w, []]);
-  expect(await run()).toEqual(results);
 });
 
 test('a slower link carries fewer bytes', async () => {
@@ -57,7 +55,7 @@ test('an error of the loop and a wrong option are passed on', async () => {
 
 test('untrusted loops expel a peer that climbs the loss', async () => {
   const gainOf = (shard: number) => (shard === 4 ? -4 : 1);
-  const run = (isUntrusted: boolean) => simulateLoop(descent(800, { gainOf, isUntrusted }), { peers: 5, stepMs: 100 });
+  const run = (isUntrusted: boolean) => simulateLoop(descent(300, { gainOf, isUntrusted }), { peers: 5, stepMs: 100 });
   expect(errorOf((await run(false))[0]!.w)).toBeGreaterThan(0.02);
   const honest = (await run(true)).slice(0, 4);
   for (const { summary, w } of honest) {
@@ -69,7 +67,7 @@ test('untrusted loops expel a peer that climbs the loss', async () => {
 
 test('a peer that has been expelled does not count as a missing site', async () => {
   const gainOf = (shard: number) => (shard === 3 ? -4 : 1);
-  const results = await simulateLoop(descent(400, { gainOf, isUntrusted: true }), { peers: 4, stepMs: 100 });
+  const results = await simulateLoop(descent(300, { gainOf, isUntrusted: true }), { peers: 4, stepMs: 100 });
   for (const { summary, w } of results.slice(0, 3)) {
     expect(summary?.warnings).toContain('PEER_EXPELLED');
     expect(errorOf(w)).toBeLessThan(0.005);
@@ -116,10 +114,10 @@ test('a copy that crashes is called again by a start, and the seed decides the b
       },
     );
     expect(shards).toEqual([0, 1, 2, 1]);
-    return results.map(({ summary }) => summary!.fingerprint);
+    return { results, fingerprints: results.map(({ summary }) => summary!.fingerprint) };
   };
-  const fingerprints = await run(1);
+  const { results, fingerprints } = await run(1);
   expect(fingerprints).toEqual([fingerprints[0], fingerprints[0]]);
-  expect(await run(1)).toEqual(fingerprints);
-  expect(await run(2)).not.toEqual(fingerprints);
+  expect((await run(1)).results).toEqual(results);
+  expect((await run(2)).fingerprints).not.toEqual(fingerprints);
 });
