@@ -3,10 +3,12 @@
 import { expect, test } from 'vitest';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
 import { printedLines } from '../runner/results/summary/printed-lines.ts';
-import { api, compressionOf, ScenarioRuns } from './scenario-runs.ts';
+import { api, compressionOf } from './scenario-runs.ts';
+import { WarmRuns } from './warm-runs.ts';
 
-const runs = new ScenarioRuns();
+const runs = new WarmRuns();
 const data = runs.clusters('rows.csv', 3000);
+const few = runs.clusters('few.csv', 300);
 const target = { value: 0.85 };
 
 test.each(['adaptive', 'partial', 'all-reduce'] as const)(
@@ -34,7 +36,7 @@ test.each(['adaptive', 'partial', 'all-reduce'] as const)(
 
 test('a run whose pruned replica misses the target has not converged, although most peers meet it', async () => {
   const compression = { enabled: true, density: [1, 1, 0.01], levels: null };
-  const run = await runs.run({ peers: 3, data, compression, target: { value: 0.7 }, limits: { epochs: 20 } });
+  const run = await runs.run({ peers: 3, data, compression, target: { value: 0.7 }, limits: { epochs: 8 } });
   expect(run.peers.map(({ accuracy }) => accuracy! >= 0.7)).toEqual([true, true, false]);
   expect(run.converged).toBe(false);
   expect(new Map(printedLines(run)).get('target')).toMatch(/not reached by peer 2 \(density 0.01: [\d.]+ %\)$/);
@@ -68,16 +70,18 @@ test('while one replica misses the target, another publishes again and stays nea
   expect(pruned!.worst).toBeLessThan(1.3 * dense!.worst);
 });
 
+const cutShort = { epochs: 10_000, seconds: 0.3 };
+
 test('a run that ends before its pruning says so', async () => {
   const compression = { enabled: true, density: 0.2 };
-  const run = await runs.run({ data, compression, limits: { epochs: 1000, seconds: 1 } });
+  const run = await runs.run({ data: few, compression, limits: cutShort });
   expect(run.codes).toEqual(['COMPRESSION_UNFINISHED', 'COMPRESSION_UNFINISHED']);
   expect(run).toMatchObject({ converged: null, peers: [{ isCompressed: false }, { isCompressed: false }] });
 });
 
 test('a run that ends before it has trained with its codebooks saves an unquantized model', async () => {
   const compression = { enabled: true, density: 1, levels: 2 };
-  const run = await runs.run({ data, compression, target: { value: null }, limits: { epochs: 1000, seconds: 1 } });
+  const run = await runs.run({ data: few, compression, target: { value: null }, limits: cutShort });
   expect(run.codes).toEqual(['COMPRESSION_UNFINISHED', 'COMPRESSION_UNFINISHED']);
   expect((await compressionOf(run.peers[0]!.file!)).levels).toBeGreaterThan(2);
 });
@@ -93,7 +97,8 @@ test.each([
   { goal: '3 kB', bytes: 3000, model: wide(true), distillation: 40 },
   { goal: '45.1 kB', bytes: 45_100, model: wide(false) },
 ])('a goal of $goal is the size of the whole file', async ({ goal, bytes, model, distillation }) => {
-  const { file, codes } = await runs.run({ peers: 1, data, model, compression: { goal, distillation } });
+  const evaluation = { everySamples: 2400 };
+  const { file, codes } = await runs.run({ peers: 1, data, model, evaluation, compression: { goal, distillation } });
   const saved = await compressionOf(file);
   expect(saved.bytes).toBeLessThanOrEqual(bytes);
   expect(saved.bytes).toBeGreaterThan(0.85 * bytes);

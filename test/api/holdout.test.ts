@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
-import { api, ScenarioRuns, STILL } from './scenario-runs.ts';
+import { api, STILL } from './scenario-runs.ts';
+import { WarmRuns } from './warm-runs.ts';
 
-const runs = new ScenarioRuns();
+const runs = new WarmRuns();
 
 function images(name: string): string {
   const random = seededRandom(name);

@@ -5,9 +5,10 @@ import { expect, test } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
 import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
-import { answersOf, api, compressionOf, largestDifference, ScenarioRuns, STILL } from './scenario-runs.ts';
+import { answersOf, api, compressionOf, largestDifference, STILL } from './scenario-runs.ts';
+import { WarmRuns } from './warm-runs.ts';
 
-const runs = new ScenarioRuns();
+const runs = new WarmRuns();
 const RUNS = Number(process.env['PROPERTY_RUNS'] ?? 8);
 
 function images(name: string, count: number, classes: number) {

@@ -7,9 +7,10 @@ import type { Random } from '../../src/support/random.ts';
 import { transformer } from '../../trainer/models/transformer.ts';
 import type { DataShapes } from '../../trainer/models/zoo.ts';
 import { murmur } from '../bin/murmur.ts';
-import { answersOf, api, largestDifference, ScenarioRuns, STILL } from './scenario-runs.ts';
+import { answersOf, api, largestDifference, STILL } from './scenario-runs.ts';
+import { WarmRuns } from './warm-runs.ts';
 
-const runs = new ScenarioRuns();
+const runs = new WarmRuns();
 
 async function expectSameAnswers(first: string, second: string, path: string): Promise<void> {
   expect(largestDifference(await answersOf(first, path), await answersOf(second, path))).toBeLessThan(1e-3);

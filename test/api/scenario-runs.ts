@@ -58,7 +58,7 @@ export class ScenarioRuns {
   async run(scenario: Partial<ScenarioDefinition>, options: Api.RunOptions = {}) {
     const codes: string[] = [];
     const definition = { name: 'test', mode: 'simulated', peers: 2, limits: { epochs: 2 }, ...scenario } as const;
-    const summary = await api.run(definition, {
+    const summary = await this.train(definition, {
       out: join(this.folder, 'runs'),
       ...options,
       onEvent(event) {
@@ -67,6 +67,10 @@ export class ScenarioRuns {
       },
     });
     return { ...summary, codes, file: summary.peers[0]!.file! };
+  }
+
+  protected train(definition: ScenarioDefinition, options: Api.RunOptions & { out: string }) {
+    return api.run(definition, options);
   }
 }
 

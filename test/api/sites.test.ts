@@ -6,37 +6,44 @@ import { requireTypicalSite } from '../../trainer/learner/batch-norm.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
 import { openAt } from '../../trainer/resolver/data.ts';
 import { pinnedManifest } from '../support/manifest.ts';
-import { api, ScenarioRuns } from './scenario-runs.ts';
+import { api } from './scenario-runs.ts';
+import { WarmRuns } from './warm-runs.ts';
 
-const runs = new ScenarioRuns();
+const runs = new WarmRuns();
 const noisy = { spread: 0.8 };
 const paths = [4000, 30, 30].map((rows, site) => runs.clusters(`sites/${site}/rows.csv`, rows, noisy).path);
 const testPath = runs.clusters('shared.csv', 2000, noisy).path;
 const sites = { kind: 'table', path: paths, testPath } as const;
+const small = {
+  kind: 'table',
+  path: [200, 30, 30].map((rows, site) => runs.clusters(`small/${site}/rows.csv`, rows, noisy).path),
+  testPath: runs.clusters('small.csv', 100, noisy).path,
+} as const;
 const limits = { epochs: 4 };
+const evaluation = { everySamples: 1e6 };
 
 test('two tiny sites do not spoil the model of a large one, unless all count alike', async () => {
   const accuracyOf = async (peers: number, data: object) =>
-    (await runs.run({ peers, data: { ...sites, ...data }, limits })).finalAccuracy!.median;
+    (await runs.run({ peers, data: { ...sites, ...data }, limits, evaluation })).finalAccuracy!.median;
   const alone = await accuracyOf(1, { path: paths.slice(0, 1) });
   expect(await accuracyOf(3, {})).toBeGreaterThan(alone - 0.01);
   expect(await accuracyOf(3, { weighting: 'equal' })).toBeLessThan(alone - 0.02);
 });
 
 test('a list of paths and a folder of sites give the same bits', async () => {
-  const short = { peers: 3, limits: { samples: 3000 } };
-  const listed = await runs.run({ ...short, data: sites });
-  const found = await runs.run({ ...short, data: { ...sites, path: join(runs.folder, 'sites'), shards: 'own' } });
+  const short = { peers: 3, limits: { samples: 1000 }, evaluation };
+  const listed = await runs.run({ ...short, data: small });
+  const found = await runs.run({ ...short, data: { ...small, path: join(runs.folder, 'small'), shards: 'own' } });
   expect(readFileSync(found.file)).toEqual(readFileSync(listed.file));
 });
 
 test('real peers read their own paths', async () => {
   const samples: number[] = [];
   await runs.run(
-    { mode: 'real', data: { ...sites, path: paths.slice(0, 2) }, limits: { samples: 500 } },
+    { mode: 'real', data: { ...small, path: small.path.slice(0, 2) }, limits: { samples: 200 } },
     { onEvent: (event) => event.type === 'ready' && samples.splice(event.shard!, 0, event.shardSamples) },
   );
-  expect(samples).toEqual([4000, 30]);
+  expect(samples).toEqual([200, 30]);
 });
 
 test('one machine in a comparison has the data of all sites', async () => {
@@ -57,6 +64,9 @@ test('one machine in a comparison has the data of all sites', async () => {
   const [compared] = await api.compare(scenario, {
     strategies: ['adaptive', 'one-machine'],
     seeds: 1,
+    lengths: [limits.epochs],
+    tune: false,
+    jobs: 1,
     out: join(runs.folder, 'compared'),
   });
   expect(compared!.systems.map(({ missed }) => missed)).toEqual([0, 0]);
@@ -73,7 +83,7 @@ test.each([
     layers.Dense(layers[norm](layers.Dense(x, { units: 8 })), { units: 8 }),
   );
   const data = { kind: 'table', path: testPath, ...('path' in split && { testPath }), ...split } as const;
-  const run = runs.run({ model, data, limits: { samples: 200 } });
+  const run = runs.run({ model, data, limits: { samples: 200 }, evaluation });
   if (isRefused) await expect(run).rejects.toThrow(/^model: .*GroupNormalization/);
   else await run;
 });

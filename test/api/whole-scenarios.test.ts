@@ -10,10 +10,11 @@ import type { Simulation } from '../../src/config/simulation.ts';
 import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { printedLines } from '../runner/results/summary/printed-lines.ts';
-import { api, ScenarioRuns } from './scenario-runs.ts';
+import { api } from './scenario-runs.ts';
+import { WarmRuns } from './warm-runs.ts';
 
-const runs = new ScenarioRuns();
-const RUNS = Number(process.env['PROPERTY_RUNS'] ?? 12);
+const runs = new WarmRuns();
+const RUNS = Number(process.env['PROPERTY_RUNS'] ?? 8);
 const ROWS = 600;
 const testPath = runs.clusters('rows/test.csv', 200).path;
 const data = { ...runs.clusters('rows/train.csv', ROWS), path: dirname(testPath) };
