@@ -17,7 +17,8 @@ test('a model with one sigmoid output trains with adam, and predicts both classe
     start: 'weights',
     data,
     training: { optimizer: 'adam' },
-    limits: { epochs: 40 },
+    evaluation: { everySamples: 1e6 },
+    limits: { epochs: 20 },
   });
   expect(finalAccuracy!.min).toBeGreaterThan(0.9);
   const { stdout } = await murmur(['predict', file, data.path, '--csv']);

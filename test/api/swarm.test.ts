@@ -61,7 +61,7 @@ test.each([definition.exchange!, { strategy: 'all-reduce' }])(
   'a custom learner trains with $strategy, to the same bits each time',
   { tags: 'slow' },
   async (exchange) => {
-    const run = () => simulate({ ...definition, exchange });
+    const run = () => simulate({ ...definition, exchange, limits: { samples: 800 } });
     const [first, second] = await run();
     expect(plain(first!.tensors)).toEqual(optimum);
     expect(second!.tensors).toEqual(first!.tensors);

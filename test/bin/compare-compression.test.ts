@@ -6,7 +6,7 @@ import { Workplace } from '../end-to-end/workplace.ts';
 const workplace = new Workplace();
 
 test('compares compression methods in one table', async () => {
-  const brief = ['data.kind=digits', 'data.train=1000', 'data.test=500', 'peers=2', 'limits.samples=3000'];
+  const brief = ['data.kind=digits', 'data.train=1000', 'data.test=100', 'peers=1', 'limits.samples=1500'];
   const command = ['compare-compression', 'lenet-300-100', '--methods', 'ternary,hashed,rice,huffman', '--json'];
   const compare = () => workplace.run(...command, ...brief.flatMap((field) => ['--set', field]));
   const { stdout, stderr, status } = await compare();

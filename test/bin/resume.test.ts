@@ -2,7 +2,7 @@
 import { cp, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import { openCheckpoint } from '../../peer/checkpoint/checkpoint-format.ts';
 import { parametersOf } from '../../trainer/formats/mur/container.ts';
 import { openContainer } from '../../trainer/machine/container-file.ts';
@@ -23,9 +23,16 @@ async function train(state: string, manifest = 'manifest.json') {
   return { ...(await peer.ended), peer };
 }
 
-test('a finished run continues with higher limits or another target', async () => {
+beforeAll(async () => {
   await plan('small.mjs');
-  await train('longer');
+  await train('source');
+  await cp(workplace.path('manifest.json'), workplace.path('source.json'));
+});
+
+const copyFinishedRun = (state: string) => cp(workplace.path('source'), workplace.path(state), { recursive: true });
+
+test('a finished run continues with higher limits or another target', async () => {
+  await copyFinishedRun('longer');
   await plan('small.mjs', 'limits.samples=6000', 'limits.seconds=7200', 'target.value=0.999');
   const { status, peer } = await train('longer');
   expect(status).toBe(3);
@@ -34,9 +41,8 @@ test('a finished run continues with higher limits or another target', async () =
 });
 
 test('a peer that cannot write its last checkpoint saves its model, and fails', async () => {
-  await plan('small.mjs');
   await mkdir(workplace.path('blocked/checkpoint'), { recursive: true });
-  const { status, stderr } = await train('blocked');
+  const { status, stderr } = await train('blocked', 'source.json');
   expect(status).toBe(1);
   expect(stderr).toContain('the last checkpoint cannot be written');
   expect(await readdir(workplace.path('blocked-models'))).toEqual(['0.mur']);
@@ -57,8 +63,7 @@ test('a local run continues from the checkpoints in its folder', async () => {
 });
 
 test('any other change is refused with the field and both values', async () => {
-  await plan('small.mjs');
-  await train('changed');
+  await copyFinishedRun('changed');
   await plan('small.mjs', 'exchange.density=0.5');
   const { status, stderr } = await train('changed');
   expect(status).toBe(2);
@@ -66,8 +71,6 @@ test('any other change is refused with the field and both values', async () => {
 });
 
 test('a checkpoint or its state folder starts a run from the saved weights', async () => {
-  await plan('small.mjs');
-  await train('source');
   const saved = await weightsIn(workplace.path('source-models/0.mur'));
   for (const start of ['source/checkpoint', 'source']) {
     expect(await plan('small.mjs', `start=${start}`, 'seed=9')).toMatchObject({ status: 0 });

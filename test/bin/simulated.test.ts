@@ -2,7 +2,7 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import { START_MS } from '../../src/config/simulation.ts';
 import { formatSeconds } from '../../src/support/format.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
@@ -47,9 +47,14 @@ async function run(scenario: string, out: string, ...more: string[]) {
   return { shown: ended.stderr, summary: JSON.parse(ended.stdout) as Summary, files, text };
 }
 
-test('a simulated run writes identical files for the same seed, and different ones for another seed', async () => {
+let first: Awaited<ReturnType<typeof run>>;
+
+beforeAll(async () => {
   await workplace.write('troubled.mjs', troubled);
-  const first = await run('troubled.mjs', 'first');
+  first = await run('troubled.mjs', 'first');
+});
+
+test('a simulated run writes identical files for the same seed, and different ones for another seed', async () => {
   const { summary, files, text } = first;
   const replicas = [0, 1, 2, 3].map((peer) => `replicas/${peer}.int32`);
   const own = [
@@ -99,8 +104,7 @@ test('a simulated run writes identical files for the same seed, and different on
 });
 
 test('a simulated run has one time to target: in its summary, in its JSON and in a report from its logs', async () => {
-  await workplace.write('troubled.mjs', troubled);
-  const { summary, text } = await run('troubled.mjs', 'timed');
+  const { summary, text } = first;
   const files = ['events.jsonl', 'manifest.json'].map((name) => workplace.write(name, text(name)));
   const [events, manifest] = await Promise.all(files);
   const reported = await workplace.run('report', events!, '--run', manifest!, '--json', '--out', 'again');
