@@ -24,7 +24,7 @@ const evaluation = { everySamples: 1e6 };
 
 test('two tiny sites do not spoil the model of a large one, unless all count alike', async () => {
   const accuracyOf = async (peers: number, data: object) =>
-    (await runs.run({ peers, data: { ...sites, ...data }, limits, evaluation })).finalAccuracy!.median;
+    (await runs.run({ peers, data: { ...sites, ...data }, limits: { epochs: 2 }, evaluation })).finalAccuracy!.median;
   const alone = await accuracyOf(1, { path: paths.slice(0, 1) });
   expect(await accuracyOf(3, {})).toBeGreaterThan(alone - 0.01);
   expect(await accuracyOf(3, { weighting: 'equal' })).toBeLessThan(alone - 0.02);
