@@ -55,7 +55,8 @@ test('an error of the loop and a wrong option are passed on', async () => {
 
 test('untrusted loops expel a peer that climbs the loss', async () => {
   const gainOf = (shard: number) => (shard === 4 ? -4 : 1);
-  const run = (steps: number, isUntrusted: boolean) => simulateLoop(descent(steps, { gainOf, isUntrusted }), { peers: 5, stepMs: 100 });
+  const run = (steps: number, isUntrusted: boolean) =>
+    simulateLoop(descent(steps, { gainOf, isUntrusted }), { peers: 5, stepMs: 100 });
   expect(errorOf((await run(120, false))[0]!.w)).toBeGreaterThan(0.02);
   const honest = (await run(300, true)).slice(0, 4);
   for (const { summary, w } of honest) {

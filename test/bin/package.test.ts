@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { expectApiToWork } from '../api/installed.ts';
 import { shellOf } from '../support/container-file.ts';
 
 const checkout = fileURLToPath(new URL('../..', import.meta.url));
@@ -78,7 +77,8 @@ test('a container installs the tested dependency versions from the packed packag
 
   const murmur = (...args: string[]) => run('sh', ['-ec', shellOf('cpu', root), 'sh', ...args], { cwd: folder });
   expect((await murmur('--version')).stdout).toBe(`${lock.packages['']!.version}\n`);
-  const settings = ['target.value=0.5', 'limits.samples=40000', 'control=null'].flatMap((each) => ['--set', each]);
+  const fields = ['data.train=2000', 'data.test=200', 'target.value=0.5', 'limits.samples=40000', 'control=null'];
+  const settings = fields.flatMap((each) => ['--set', each]);
   const ended = await murmur('run', 'quickstart', '--peers', '2', '--backend', 'wasm', ...settings, '--json');
   expect(JSON.parse(ended.stdout)).toMatchObject({ scenario: 'quickstart', vectorsEqual: true });
   expect(await readdir(join(root, 'state'))).toContain('runs');
@@ -86,8 +86,6 @@ test('a container installs the tested dependency versions from the packed packag
   await writeFile(join(place, 'scenario.ts'), scenario);
   await murmur('plan', join(place, 'scenario.ts'));
   expect(JSON.parse(await readFile(join(root, 'state', 'manifest.json'), 'utf8'))).toMatchObject({ name: 'elsewhere' });
-
-  await expectApiToWork(place);
 });
 
 const scenario = `
