@@ -125,8 +125,17 @@ const CHANGES: Record<string, readonly string[]> = {
   'simulation.faults': ['{"kind":"slow","peer":1,"slowness":3,"atMs":10}'],
 };
 
-/** The fields that only select the model, the data and the scores. No strategy sees them, so one is enough. */
-const BEFORE_THE_STRATEGY = /^(model|structure|newHead|task\.|data\.(?!sizes|weighting|shards)|target\.metric)/;
+/** The fields that no strategy sees, so that one is enough. */
+const BESIDE_THE_STRATEGY = [
+  // The model, the data and the scores.
+  /^(model|structure|newHead|task\.|data\.(?!sizes|weighting|shards)|target\.(?!value)|evaluation\.samples)/,
+  // Other ways to give `limits.samples`.
+  /^limits\.(epochs|per)/,
+  // How a replica is compressed.
+  /^compression\.(?!enabled)/,
+  // The speed of the simulated machines and links.
+  /^simulation\.(?!coding|links\.corruption)/,
+];
 
 const threads = new TrainerThreadPool({ includesOwnThread: true });
 let folder: string;
@@ -212,7 +221,7 @@ test.each([...strategies.keys()])(
     const problems: string[] = [];
     for (const [field, values] of Object.entries(CHANGES)) {
       if (WITHOUT_EFFECT_ON[strategy]?.[field] !== undefined) continue;
-      if (strategy !== 'adaptive' && BEFORE_THE_STRATEGY.test(field)) continue;
+      if (strategy !== 'adaptive' && BESIDE_THE_STRATEGY.some((pattern) => pattern.test(field))) continue;
       const entries = values.filter((value) => value.startsWith('.')).map((entry) => field + entry);
       const context = entries.length > 0 ? [] : values.slice(1);
       if (!unchanged.has(context.join())) unchanged.set(context.join(), outcomeOf(strategy, context));
