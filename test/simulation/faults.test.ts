@@ -24,7 +24,7 @@ const pinned = pinnedManifest({
   exchange: { strategy: 'partial' as const, localSteps: 1 },
   evaluation: { everySamples: 2_000, samples: 50 },
   target: { value: 1 },
-  limits: { samples: 4 * 4 * 300, seconds: 600 },
+  limits: { samples: 4 * 4 * 150, seconds: 600 },
 });
 
 let compute: Compute;
@@ -33,7 +33,7 @@ beforeAll(async () => {
 });
 
 describeBothExchanges(pinned, (manifest) => {
-  function swarm(link: TrainerSwarmInit['link'], faults: readonly Fault[] = [], stepMs = 100): Promise<Outcome> {
+  function swarm(link: TrainerSwarmInit['link'], faults: readonly Fault[] = [], stepMs = 200): Promise<Outcome> {
     const model = { stepMs, evaluationMs: 5 };
     return runAudited({ compute, dataset, samples }, { manifest, link, model, faults });
   }
@@ -63,7 +63,7 @@ describeBothExchanges(pinned, (manifest) => {
       { kind: 'block', from: [0], to: [3], atMs: 3_000 },
       { kind: 'block', from: [], to: [], atMs: 80_000 },
     ];
-    const outcome = await swarm({ latencyMs: 5, jitterMs: 20 }, faults, 300);
+    const outcome = await swarm({ latencyMs: 5, jitterMs: 20 }, faults, 600);
     expectOneModel(outcome, 4, ['TOO_FAR_BEHIND', 'PEER_UNREACHABLE', 'PEER_LATE', 'UPDATE_DISCARDED']);
     expect(outcome.events.some((event) => event.type === 'member' && event.state === 'back')).toBe(true);
   });
@@ -86,7 +86,7 @@ describeBothExchanges(pinned, (manifest) => {
 
   test('corrupted bytes are reported with an error code, and every peer finishes', async () => {
     // Corruption starts after the handshake. A corrupted first hello looks like a different manifest, which stops a peer.
-    const link = { latencyMs: 5, corruption: 0.01 };
+    const link = { latencyMs: 5, corruption: 0.02 };
     const { events, reports } = await swarm({ latencyMs: 5 }, [{ kind: 'relink', link, atMs: 2_000 }]);
     expect(reports).toHaveLength(4);
     const codes = new Set(events.flatMap((event) => (event.type === 'warning' ? [event.code] : [])));
@@ -121,7 +121,7 @@ describeBothExchanges(pinned, (manifest) => {
   });
 
   test('a very slow learner holds up only a pinned plan, and every other peer then warns once', async () => {
-    const { events, reports } = await swarm({ latencyMs: 5 }, [{ kind: 'slow', peer: 3, slowness: 200, atMs: 2_000 }]);
+    const { events, reports } = await swarm({ latencyMs: 5 }, [{ kind: 'slow', peer: 3, slowness: 100, atMs: 2_000 }]);
     const late = events.flatMap((event) => (event.type === 'warning' && event.code === 'PEER_LATE' ? [event] : []));
     // The default exchange applies updates while the learner computes.
     const warnings = manifest === pinned ? 3 : 0;

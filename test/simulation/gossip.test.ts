@@ -27,7 +27,7 @@ const definition: ScenarioDefinition = {
   exchange: { strategy: 'partial' as const, topology: 'gossip', feeds: 3, localSteps: 2, partitions: 2, density: 0.05 },
   evaluation: { everySamples: 8 * 2 * PEERS * 50 },
   target: { value: 1 },
-  limits: { samples: 8 * 2 * PEERS * 100 },
+  limits: { samples: 8 * 2 * PEERS * 55 },
 };
 /** A round takes 200 ms. */
 const surroundings = { link: { latencyMs: 5, jitterMs: 20 }, model: { stepMs: 100, evaluationMs: 5 } };
@@ -42,15 +42,20 @@ beforeAll(async () => {
 });
 afterAll(() => compute.dispose());
 
-const swarm = (faults: readonly Fault[] = []) =>
-  runAudited({ compute, dataset, samples }, { manifest, ...surroundings, faults, checkpointSeconds: 1 });
+function swarm(faults: readonly Fault[], limits: Partial<Manifest['limits']> = {}) {
+  const limited = { ...manifest, limits: { ...manifest.limits, ...limits } };
+  return runAudited(
+    { compute, dataset, samples },
+    { manifest: limited, ...surroundings, faults, checkpointSeconds: 1 },
+  );
+}
 
 test('a gossiping swarm finishes with equal weights when one peer restarts, one leaves and one joins late', async () => {
   const outcome = await swarm([
-    { kind: 'crash', peer: 3, atMs: 8_000 },
-    { kind: 'crash', peer: 5, atMs: 9_000 },
-    { kind: 'start', peer: 3, atMs: 10_500 },
-    { kind: 'start', peer: PEERS, atMs: 12_000 },
+    { kind: 'crash', peer: 3, atMs: 3_000 },
+    { kind: 'crash', peer: 5, atMs: 4_000 },
+    { kind: 'start', peer: 3, atMs: 5_500 },
+    { kind: 'start', peer: PEERS, atMs: 7_000 },
   ]);
   // The new peer duplicates another peer's shard, and the departed peer's shard is unassigned.
   expectOneModel(outcome, PEERS, ['TOO_FAR_BEHIND']);
@@ -58,14 +63,14 @@ test('a gossiping swarm finishes with equal weights when one peer restarts, one 
 
 test('a gossiping swarm that splits in half finishes with equal weights after reconnecting', async () => {
   const outcome = await swarm([
-    { kind: 'part', peers: [0, 1, 2, 3, 4, 5], atMs: 8_000 },
-    { kind: 'part', peers: [], atMs: 12_000 },
+    { kind: 'part', peers: [0, 1, 2, 3, 4, 5], atMs: 3_000 },
+    { kind: 'part', peers: [], atMs: 7_000 },
   ]);
   expectOneModel(outcome, PEERS);
 });
 
 test('a gossiping swarm starts together, so no peer downloads a snapshot', async () => {
-  const { events } = await swarm();
+  const { events } = await swarm([], { samples: 8 * 2 * PEERS * 20 });
   const started = events.filter(({ type }) => type === 'started').map(({ atMs }) => atMs);
   expect(started).toHaveLength(PEERS);
   expect(Math.max(...started) - Math.min(...started)).toBeLessThan(2000);

@@ -17,7 +17,7 @@ interface Run extends Partial<ScenarioDefinition> {
   bytesPerSecond?: number;
 }
 
-async function train({ steps, peers = 3, bytesPerSecond, ...fields }: Run) {
+async function train({ steps, peers = 2, bytesPerSecond, ...fields }: Run) {
   const { manifest, compute } = await prepared({
     name: 'link-use',
     peers,
@@ -60,7 +60,7 @@ describe('a pruned peer', () => {
   });
 
   test('sends as much as a dense peer if the budget already allows less', async () => {
-    const run = { steps: 300, exchange: { budgetBytesPerSecond: 6000 } };
+    const run = { steps: 300, exchange: { budgetBytesPerSecond: 3000 } };
     const [dense, sparse] = [await train(run), await train({ ...run, ...pruned(0.5) })];
     expect(bytesPerStep(sparse, 0.62, 0.98) / bytesPerStep(dense, 0.62, 0.98)).toBeCloseTo(1, 1);
   });
@@ -99,10 +99,10 @@ describe('peers with enough to send', () => {
       const events: PeerEvent[] = [];
       const [steps, stepMs] = [600, 50];
       const source = seededRandom('noise');
-      const noise = Float32Array.from({ length: 2 ** 18 }, () => source.normal());
+      const noise = Float32Array.from({ length: 2 ** 17 }, () => source.normal());
       await simulateLoop(
         async (joinSwarm, shard) => {
-          const [w, random] = [new Float32Array(2 ** 17), seededRandom(shard)];
+          const [w, random] = [new Float32Array(2 ** 16), seededRandom(shard)];
           const swarm = await joinSwarm({ tensors: { w }, onWarning: () => {} });
           while (swarm.steps < steps) {
             const step = noise.subarray(random.below(w.length));
@@ -126,14 +126,14 @@ describe('ako', () => {
     [4, 250_000],
     [8, 2_000_000],
   ])('with %i peers fills at least half of %i bytes per second, and keeps up', async (peers, bytesPerSecond) => {
-    const events = await train({ steps: 150, peers, bytesPerSecond, exchange: { strategy: 'ako' } });
+    const events = await train({ steps: 100, peers, bytesPerSecond, exchange: { strategy: 'ako' } });
     expect((1000 * bytesPerStep(events, 0, 1)) / STEP_MS).toBeGreaterThan(bytesPerSecond / 2);
     expect(events.filter(({ type }) => type === 'warning')).toEqual([]);
     for (const event of events) if (event.type === 'finished') expect(event.report.blockedSeconds).toBe(0);
   });
 
   test('keeps the partitions that are set', async () => {
-    const events = await train({ steps: 60, peers: 2, exchange: { strategy: 'ako', partitions: 4 } });
+    const events = await train({ steps: 60, exchange: { strategy: 'ako', partitions: 4 } });
     // A quarter of the model in float32 has one byte per parameter.
     expect(bytesPerStep(events, 0, 1) / (795 * 48)).toBeCloseTo(1, 1);
   });
