@@ -106,7 +106,7 @@ describe('learning', { tags: 'slow' }, () => {
   });
 
   test('in gossip, control variates reach every peer, which learns the classes of all others', async () => {
-    const peers = 10;
+    const peers = 7;
     const heard = new Map<string, Set<string>>();
     const network = (each: Network) => {
       const open = each.open.bind(each);

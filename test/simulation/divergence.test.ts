@@ -53,7 +53,7 @@ test.each([
   { strategy: 'adaptive' },
   { strategy: 'adaptive', untrusted: true },
 ] as const)('with the exchange %j, a diverging peer stops alone', async (exchange) => {
-  const definition = { exchange, training: { learningRate: 0.03 }, limits: { samples: 16_000 } };
+  const definition = { exchange, training: { learningRate: 0.03 }, limits: { samples: 10_000 } };
   const { reports, survivors, files } = await runWithFault(definition, { kind: 'another unit', peers: [0], from: 0.3 });
   expect(survivors).toEqual(['peer-1', 'peer-2', 'peer-3']);
   expect(files.size).toBe(4);

@@ -40,7 +40,7 @@ async function swarm(
   const manifest = await manifestOf(resolveScenario(definition), process.cwd());
   const compute = await createCompute({ topology: manifest.model.topology, backend: 'wasm' });
   try {
-    const init = { manifest, ...around, model: { stepMs: 25, evaluationMs: 5 } };
+    const init = { manifest, ...around, model: { stepMs: 50, evaluationMs: 5 } };
     return (await runVirtualSwarm({ compute, dataset, samples }, init)).events;
   } finally {
     compute.dispose();

@@ -17,8 +17,8 @@ const base = {
 const { compute } = await prepared(base);
 afterAll(() => compute.dispose());
 
-async function swarm(exchange: object, faults: readonly Fault[]) {
-  const manifest = await manifestOf(resolveScenario({ ...base, exchange }), process.cwd());
+async function swarm(exchange: object, faults: readonly Fault[], limits = base.limits) {
+  const manifest = await manifestOf(resolveScenario({ ...base, exchange, limits }), process.cwd());
   const machines = { link: { latencyMs: 5 }, model: { stepMs: 20, evaluationMs: 5 } };
   return runVirtualSwarm({ compute, dataset, samples }, { manifest, ...machines, faults, checkpointSeconds: 1 });
 }
@@ -48,14 +48,16 @@ test('DiLoCo keeps its outer optimizer after a peer has restarted', async () => 
 });
 
 test.each(exchanges)('with %s, peers end with equal weights wherever in a round one crashes', async (_, exchange) => {
+  const limits = { samples: samplesOf(40) };
   // A peer that crashes just after a checkpoint has lost none of its own updates, and lacks only one outer step.
-  const { events } = await swarm(exchange, [{ kind: 'crash', peer: 0, atMs: 3_000 }]);
+  const { events } = await swarm(exchange, [{ kind: 'crash', peer: 0, atMs: 3_000 }], limits);
   const savedMs = events.find(({ type, peer }) => type === 'checkpointed' && peer === 'peer-2')!.atMs - events[0]!.atMs;
   for (let step = 0; step < 8; step++) {
     const atMs = savedMs + 10 * step + 1;
     const restart: Fault[] = step % 4 === 3 ? [] : [{ kind: 'start', peer: 2, atMs: atMs + 300 }];
-    const { replicas } = await swarm(exchange, [{ kind: 'crash', peer: 2, atMs }, ...restart]);
+    const { replicas, reports } = await swarm(exchange, [{ kind: 'crash', peer: 2, atMs }, ...restart], limits);
     expect(new Set(replicas.map(String)).size, `crash at ${atMs} ms`).toBe(1);
     expect(replicas).toHaveLength(3 + restart.length);
+    for (const { published } of reports) expect(published).toBeGreaterThan(4);
   }
 });

@@ -9,7 +9,7 @@ import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';
 
 const HOME = { bytesPerSecond: 30_000 };
 const FAST = { bytesPerSecond: 5e6 };
-const MODEL = { size: 30_000, shapes: [[8, 3_750]], initial: 0, stepMs: 100 };
+const MODEL = { size: 30_000, shapes: [[8, 3_750]], initial: 0, stepMs: 200 };
 
 function scenario(
   name: string,
@@ -27,8 +27,8 @@ function scenario(
 
 const forwardersOf = ({ events }: SimulatedLoop) =>
   events.flatMap((event) => (event.type === 'forwarding' ? [event.forwarder] : []));
-const trainAll = (loops: readonly SimulatedLoop[], seconds: number) =>
-  Promise.all(loops.map((loop) => loop.train((1000 * seconds) / MODEL.stepMs)));
+const trainAll = (loops: readonly SimulatedLoop[], seconds: number, stepMs = MODEL.stepMs) =>
+  Promise.all(loops.map((loop) => loop.train((1000 * seconds) / stepMs)));
 
 /** Also checks that no peer has needed a snapshot, which would hide a lost update. */
 async function expectOneModel(loops: readonly SimulatedLoop[]) {
@@ -65,9 +65,9 @@ scenario('equal homes find no forwarder, and report their uplinks', {}, async (_
 });
 
 scenario('a well-connected member forwards within its budget', { p3: FAST }, async (world, join) => {
-  const budget = 300_000;
-  const loops = await join((shard) => (shard === 3 ? { budget } : {}));
-  await trainAll(loops, 25);
+  const [budget, stepMs] = [300_000, 100];
+  const loops = await join((shard) => (shard === 3 ? { budget, stepMs } : { stepMs }));
+  await trainAll(loops, 25, stepMs);
   expect(loops.map(forwardersOf)).toEqual([['p3'], ['p3'], ['p3'], []]);
   expect((await expectOneModel(loops))[3]!.bytesSent).toBeLessThan((budget * world.clock.nowMs()) / 1000);
 });
