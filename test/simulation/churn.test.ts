@@ -20,10 +20,12 @@ const { manifest: pinned, compute } = await prepared({
 });
 afterAll(() => compute.dispose());
 
-/** A round takes 80 ms. */
-const surroundings = { link: { latencyMs: 5, jitterMs: 20 }, model: { stepMs: 40, evaluationMs: 5 } };
+/** A round has two steps. */
+const STEP_MS = 80;
+/** For tests that need many steps. */
+const fast = { model: { stepMs: STEP_MS / 2, evaluationMs: 5 } };
 /** Holds about three seconds of updates from all origins. */
-const TINY_LOG_BYTES = 105_000;
+const TINY_LOG_BYTES = 52_500;
 
 const ofType = <T extends PeerEvent['type']>(events: readonly PeerEvent[], type: T) =>
   events.filter((event): event is Extract<PeerEvent, { type: T }> => event.type === type);
@@ -31,7 +33,7 @@ const ofType = <T extends PeerEvent['type']>(events: readonly PeerEvent[], type:
 const originsOf = ({ reports }: Outcome, name: string) =>
   Object.keys(reports[0]!.vector).filter((origin) => origin.startsWith(`${name}/`));
 
-/** Checks that no peer was blocked on the exchange for more than three rounds at a time. */
+/** Checks that no peer was blocked on the exchange for more than three fast rounds at a time. */
 function expectNoPause(reports: Outcome['reports']): void {
   for (const { longestBlockSeconds } of reports) expect(longestBlockSeconds).toBeLessThan(3 * 0.08);
 }
@@ -39,9 +41,10 @@ function expectNoPause(reports: Outcome['reports']): void {
 describeBothExchanges(pinned, (manifest) => {
   /** By default, the run lasts for a few seconds after its last fault. */
   function swarm(faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> {
-    const rounds = Math.ceil((Math.max(2_000, ...faults.map(({ atMs }) => atMs)) + 3_000) / 80);
+    const { model = { stepMs: STEP_MS, evaluationMs: 5 } } = init;
+    const rounds = Math.ceil((Math.max(2_000, ...faults.map(({ atMs }) => atMs)) + 3_000) / (2 * model.stepMs));
     const short = { ...manifest, limits: { ...manifest.limits, samples: samplesOf(rounds) } };
-    const around = { manifest: short, ...surroundings, faults, checkpointSeconds: 1 };
+    const around = { manifest: short, link: { latencyMs: 5, jitterMs: 20 }, model, faults, checkpointSeconds: 1 };
     return runAudited({ compute, dataset, samples }, { ...around, ...init });
   }
 
@@ -51,7 +54,7 @@ describeBothExchanges(pinned, (manifest) => {
       target: { ...manifest.target, value: 0.7 },
       limits: { ...manifest.limits, samples: samplesOf(600) },
     };
-    const outcome = await swarm([{ kind: 'crash', peer: 3, atMs: 1_500 }], { manifest: reachable });
+    const outcome = await swarm([{ kind: 'crash', peer: 3, atMs: 1_500 }], { ...fast, manifest: reachable });
     expectOneModel(outcome, 3);
     const finishing = ofType(outcome.events, 'finishing');
     expect(finishing.map(({ reason }) => reason)).toEqual(['target', 'target', 'target']);
@@ -74,7 +77,7 @@ describeBothExchanges(pinned, (manifest) => {
           { kind: 'start', peer: 3, atMs: 9_000 },
           { kind: 'start', peer: 4, atMs: 12_000 },
         ],
-        { manifest: calm, logBytes: TINY_LOG_BYTES },
+        { ...fast, manifest: calm, logBytes: 2 * TINY_LOG_BYTES },
       );
       const evaluations = ofType(outcome.events, 'evaluation');
       const meanAccuracy = (fromMs: number) => {
@@ -88,10 +91,13 @@ describeBothExchanges(pinned, (manifest) => {
     });
 
     test('resumes from its checkpoint and catches up from the update logs, including its own later updates', async () => {
-      const outcome = await swarm([
-        { kind: 'crash', peer: 3, atMs: 4_700 },
-        { kind: 'start', peer: 3, atMs: 6_000 },
-      ]);
+      const outcome = await swarm(
+        [
+          { kind: 'crash', peer: 3, atMs: 4_700 },
+          { kind: 'start', peer: 3, atMs: 6_000 },
+        ],
+        fast,
+      );
       expectOneModel(outcome, 4);
       expectNoPause(outcome.reports.slice(0, 3));
       const [restored] = ofType(outcome.events, 'restored');
@@ -137,7 +143,7 @@ describeBothExchanges(pinned, (manifest) => {
         { kind: 'crash', peer: 1, atMs: 3_000 },
         { kind: 'start', peer: 4, atMs: 8_000 },
       ],
-      { logBytes: TINY_LOG_BYTES },
+      { ...fast, logBytes: 2 * TINY_LOG_BYTES },
     );
     // The new peer duplicates another peer's shard, and the departed peer's shard is unassigned.
     expectOneModel(outcome, 4, ['TOO_FAR_BEHIND']);
@@ -151,7 +157,7 @@ describeBothExchanges(pinned, (manifest) => {
   });
 
   test('a peer that joins as the run stops evaluates the shared weights, not its initial weights', async () => {
-    const short = { manifest: { ...manifest, limits: { ...manifest.limits, samples: samplesOf(60) } } };
+    const short = { manifest: { ...manifest, limits: { ...manifest.limits, samples: samplesOf(30) } } };
     const { events } = await swarm([], short);
     const stoppedMs = ofType(events, 'finishing')[0]!.atMs - events[0]!.atMs;
     const outcome = await swarm([{ kind: 'start', peer: 4, atMs: stoppedMs - 100 }], short);
@@ -170,7 +176,7 @@ describeBothExchanges(pinned, (manifest) => {
         { kind: 'start', peer: 3, atMs: 12_000 },
         { kind: 'start', peer: 4, atMs: 12_500 },
       ],
-      { manifest: small },
+      { ...fast, manifest: small },
     );
     expectOneModel(outcome, 5);
     const [first, ...others] = outcome.reports;
