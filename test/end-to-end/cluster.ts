@@ -12,11 +12,18 @@ import type { Workplace } from './workplace.ts';
 const ADDRESSES = { first: '10.0.0.2', second: '10.0.0.3', third: '10.0.0.4' };
 export type HostName = keyof typeof ADDRESSES;
 
+/** With a tight staleness bound, a slow uplink sets the pace of `small.mjs`, and its peers leave the processor idle. */
+export const PACED = ['strategy=partial', 'staleness=2', 'partitions=1', 'density=0.25', 'localSteps=1'].map(
+  (each) => `--set=exchange.${each}`,
+);
+
 /** Hosts in network namespaces with OpenSSH. Each has its own home folder, and no program but Node and the system's. */
 export class Cluster {
   readonly names: readonly HostName[];
   hosts!: Hosts;
   readonly #workplace: Workplace;
+  readonly #namespaces = new Map<HostName, string>();
+  #isSlow = false;
 
   constructor(workplace: Workplace, size: 2 | 3) {
     this.#workplace = workplace;
@@ -29,6 +36,12 @@ export class Cluster {
 
   launch(...args: readonly string[]): BuiltMurmur {
     return this.#workplace.start('launch', '--hosts=hosts', '--ssh', sshCommand(this.#workplace, this.hosts), ...args);
+  }
+
+  /** Limits what the hosts send until the test ends. The launcher's uploads stay fast. */
+  slowUplinks(): void {
+    this.#isSlow = true;
+    this.#qdisc('replace dev eth0 root tbf rate 500kbit burst 16384 latency 500ms');
   }
 
   /** Starts the command that a stopped run has printed. */
@@ -44,7 +57,7 @@ export class Cluster {
 
   /** Returns all processes of a host but its ssh server. */
   processesOn(host: HostName): { pid: number; command: string }[] {
-    const namespace = this.hosts.run(host, 'readlink', '/proc/self/ns/net').trim();
+    const namespace = this.#namespaces.get(host);
     return readdirSync('/proc').flatMap((pid) => {
       try {
         if (readlinkSync(`/proc/${pid}/ns/net`) !== namespace) return [];
@@ -94,6 +107,7 @@ export class Cluster {
     await mkdir(workplace.path('bin'));
     await symlink(process.execPath, workplace.path('bin/node'));
     for (const host of this.names) {
+      this.#namespaces.set(host, this.hosts.run(host, 'readlink', '/proc/self/ns/net').trim());
       // A test may add to a host's login with its `.profile`.
       const login = `export PATH=${workplace.path('bin')}:/usr/bin:/bin; cd; [ ! -e .profile ] || . ./.profile; ${LOGIN}`;
       await startSshd(workplace, this.hosts, host, workplace.folder, login);
@@ -101,7 +115,13 @@ export class Cluster {
     await workplace.write('hosts', this.names.map((host) => `${loginOf(host)}\n`).join(''));
   }
 
+  #qdisc(command: string): void {
+    for (const host of this.names) this.hosts.run(host, 'tc', 'qdisc', ...command.split(' '));
+  }
+
   async #reset(): Promise<void> {
+    if (this.#isSlow) this.#qdisc('delete dev eth0 root');
+    this.#isSlow = false;
     for (const host of this.names) {
       rejoin(this.hosts, host);
       await rm(this.#workplace.path(`${host}/.profile`), { force: true });

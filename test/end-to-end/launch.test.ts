@@ -6,15 +6,19 @@ import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { cutOff, describeOnHosts, rejoin } from '../support/hosts.ts';
 import { builtModule, until, wholeLines } from './built-murmur.ts';
-import { Cluster, eventsIn, loginOf } from './cluster.ts';
+import { Cluster, eventsIn, loginOf, PACED } from './cluster.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
-const MODELS = ['0.mur', '1.mur', '2.mur'];
+const MODELS = ['0.mur', '1.mur'];
 const lasting = (samples: number) =>
-  ['target.value=1', `limits.samples=${samples}`, 'limits.seconds=600', 'evaluation.everySamples=50000'].flatMap(
-    (each) => ['--set', each],
-  );
+  [
+    'peers=2',
+    'target.value=1',
+    `limits.samples=${samples}`,
+    'limits.seconds=600',
+    'evaluation.everySamples=50000',
+  ].flatMap((each) => ['--set', each]);
 const latestRun = async () => `runs/${(await readdir(workplace.path('runs'))).sort().at(-1)}`;
 
 async function restoredIn(run: string): Promise<Map<string, number>> {
@@ -27,13 +31,14 @@ async function restoredIn(run: string): Promise<Map<string, number>> {
 const samplesOf = ({ peers }: Summary) => new Map(peers.map(({ peer, samples }) => [peer, samples]));
 
 describeOnHosts('murmur launch of a scenario', () => {
-  const cluster = new Cluster(workplace, 3);
+  const cluster = new Cluster(workplace, 2);
   const leftovers = async () => (await Promise.all(cluster.names.map((host) => cluster.leftOn(host)))).flat();
 
-  test('brings its package to hosts that have only Node, and ends with one model and a report', async () => {
-    const { status, stdout, stderr } = await cluster.launch('small.mjs', '--json').ended;
+  test("brings its package and a scenario's own methods to hosts that have only Node, and ends with one model", async () => {
+    const example = fileURLToPath(new URL('../../examples/methods/fed-adam.ts', import.meta.url));
+    const { status, stdout, stderr } = await cluster.launch(example, '--peers=2', '--json').ended;
     expect(status, stderr).toBe(0);
-    expect(stderr.match(/installing this version of murmur/g)).toHaveLength(3);
+    expect(stderr.match(/installing this version of murmur/g)).toHaveLength(2);
     const summary: Summary = JSON.parse(stdout);
     expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
     expect(summary.peers.map(({ file }) => file)).toEqual(MODELS.map((name) => `replicas/${name}`));
@@ -46,16 +51,9 @@ describeOnHosts('murmur launch of a scenario', () => {
     expect(await leftovers()).toEqual([]);
   });
 
-  test("sends a scenario's own methods to the hosts", async () => {
-    const example = fileURLToPath(new URL('../../examples/methods/fed-adam.ts', import.meta.url));
-    const { status, stdout, stderr } = await cluster.launch(example, '--peers=3', '--json').ended;
-    expect(status, stderr).toBe(0);
-    expect(JSON.parse(stdout)).toMatchObject({ converged: true, fingerprintsEqual: true });
-    await cluster.idle();
-  });
-
   test('outlives a killed launcher, restarts a killed peer, and can be attached after its end', async () => {
-    const launcher = cluster.launch('small.mjs', ...lasting(400_000));
+    cluster.slowUplinks();
+    const launcher = cluster.launch('small.mjs', ...lasting(12_000), ...PACED);
     await until(async () => (await cluster.journals()).every((journal) => journal.includes('"started"')));
     launcher.kill('SIGKILL');
     expect((await launcher.ended).stderr).not.toContain('installing');
@@ -68,7 +66,7 @@ describeOnHosts('murmur launch of a scenario', () => {
     expect(status, stderr).toBe(3);
     expect(JSON.parse(stdout)).toMatchObject({
       fingerprintsEqual: true,
-      peers: [2, 1, 1].map((starts) => ({ starts, ending: 'finished' })),
+      peers: [2, 1].map((starts) => ({ starts, ending: 'finished' })),
     });
     const [reported, recorded] = await eventsIn(workplace.path(await latestRun()), journals);
     expect(reported).toEqual(recorded);
@@ -77,7 +75,8 @@ describeOnHosts('murmur launch of a scenario', () => {
   });
 
   test('names a host that it cannot stop, and gets its model from a second stop', async () => {
-    const detached = await cluster.launch('small.mjs', ...lasting(1e9), '--timeout=10', '--detach').ended;
+    cluster.slowUplinks();
+    const detached = await cluster.launch('small.mjs', ...lasting(1e9), ...PACED, '--timeout=10', '--detach').ended;
     const run = detached.stdout.trim().split('\n').at(-1)!;
     expect([detached.status, run], detached.stderr).toEqual([0, await latestRun()]);
     expect(JSON.parse((await workplace.run('status', '--json')).stdout)).toMatchObject({
@@ -85,20 +84,20 @@ describeOnHosts('murmur launch of a scenario', () => {
       peers: cluster.names.map((host) => ({ host: loginOf(host), state: 'training' })),
     });
 
-    cutOff(cluster.hosts, 'third');
+    cutOff(cluster.hosts, 'second');
     const partly = await workplace.run('stop', run);
     expect(partly.status).toBe(1);
     expect(partly.stderr).toMatch(
-      /cannot reach root@10.0.0.4:2222 .* 1 peer may still be running there, and \S+third\/\.local\/state\S+ holds/,
+      /cannot reach root@10.0.0.3:2222 .* 1 peer may still be running there, and \S+second\/\.local\/state\S+ holds/,
     );
-    rejoin(cluster.hosts, 'third');
+    rejoin(cluster.hosts, 'second');
     const stopped = await workplace.run('stop', run, '--json');
     expect(stopped.status, stopped.stderr).toBe(0);
     await cluster.idle();
     expect((await leftovers()).join()).not.toContain('swarm.key');
     expect(await readdir(workplace.path(`${run}/replicas`))).toEqual(MODELS);
 
-    const moved = await cluster.launch('small.mjs', '--resume', run, '--state=elsewhere').ended;
+    const moved = await cluster.launch('small.mjs', '--peers=2', '--resume', run, '--state=elsewhere').ended;
     expect([moved.status, moved.stderr]).toEqual([2, expect.stringContaining('checkpoints in another folder')]);
   });
 
@@ -129,7 +128,7 @@ describeOnHosts('murmur launch of a scenario', () => {
   });
 
   test("reports a host's error output if its murmur does not start", async () => {
-    const { status, stderr } = await cluster.launch('small.mjs', '--murmur=no-such-murmur').ended;
+    const { status, stderr } = await cluster.launch('small.mjs', '--peers=2', '--murmur=no-such-murmur').ended;
     expect([status, stderr]).toEqual([
       1,
       expect.stringMatching(/peer on root@10.0.0.\d:2222: .*no-such-murmur: not found/),
