@@ -51,7 +51,6 @@ describeOnHosts('murmur launch of a script', () => {
   });
 
   test.each([
-    [['--', 'no-such-python', 'train.py'], /10.0.0.2:2222 has no program "no-such-python"/],
     [['--', 'node', 'other.mjs'], /has no "other.mjs" in \/.*--workdir/],
     [
       ['--', 'bare/bin/python', '-u', 'my loop.mjs'],

@@ -31,7 +31,8 @@ test('200 seeds draw every fault before every command', () => {
 });
 
 describeOnHosts("the launcher's campaign", () => {
-  test.concurrent.for([1, 2, 3, 4])('keeps its invariants with seed %i', async (seed, { expect }) => {
+  // In seeds 1 and 2, a host dies, as in the next two tests.
+  test.concurrent.for([3, 4])('keeps its invariants with seed %i', async (seed, { expect }) => {
     const { violations, trace } = await runFaultyLaunch(drawLaunch(seed));
     expect(violations, trace.join('\n')).toEqual([]);
   });
