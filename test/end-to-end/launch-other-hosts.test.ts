@@ -1,7 +1,9 @@
 /** @module-tag slow */
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { cp, mkdir, readFile, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { exitStatus } from '../../bin/exit-status.ts';
+import { dataCacheFolder } from '../../src/system/cache-folder.ts';
 import { builtModule } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
@@ -13,7 +15,7 @@ beforeAll(async () => {
   await workplace.write(
     'connect',
     `[ -e ${homes}/$3.down ] && { echo "connect to host $3: No route to host" >&2; exit 255; }
-    mkdir -p ${homes}/$3; cd ${homes}/$3; exec env -u XDG_STATE_HOME HOME=${homes}/$3 sh -c "$4"`,
+    mkdir -p ${homes}/$3; cd ${homes}/$3; exec env -u XDG_STATE_HOME HOME=${homes}/$3 XDG_CACHE_HOME=${dirname(dataCacheFolder())} sh -c "$4"`,
   );
 });
 beforeEach(async () => {
@@ -30,9 +32,21 @@ async function launchOn(hosts: string, ...args: string[]) {
 /** The scenario with a target out of reach. */
 const upTo = (samples: number) => ['small.mjs', '--peers=2', '--set=target.value=1', `--set=limits.samples=${samples}`];
 
+let stopped: { folder: string; samples: number } | undefined;
+
+/** Stops a run on `a` and `b`. Later calls restore the files that it has left. */
 async function stoppedRun(): Promise<{ folder: string; samples: number }> {
-  const { folder } = JSON.parse((await launchOn('a b', ...upTo(1e9), '--detach')).stdout);
-  return { folder, samples: JSON.parse((await workplace.run('stop', '--json')).stdout).trainingSamples };
+  const [from, to] = stopped === undefined ? ['.', 'stopped'] : ['stopped', '.'];
+  if (stopped === undefined) {
+    const { folder } = JSON.parse((await launchOn('a b', ...upTo(1e9), '--detach')).stdout);
+    stopped = { folder, samples: JSON.parse((await workplace.run('stop', '--json')).stdout).trainingSamples };
+  }
+  for (const name of ['homes', 'runs'])
+    await cp(workplace.path(`${from}/${name}`), workplace.path(`${to}/${name}`), {
+      recursive: true,
+      preserveTimestamps: true,
+    });
+  return stopped;
 }
 
 async function restoredIn(stderr: string): Promise<number> {
