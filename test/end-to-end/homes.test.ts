@@ -19,7 +19,6 @@ const PACED = [
   'target.value=1',
 ];
 const PLANS = {
-  quick: [],
   endless: [...PACED, 'limits.samples=100000000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],
   // A peer that is cut off reaches this limit alone within seconds, and then waits for the others.
   short: [...PACED, 'limits.samples=40000', 'limits.seconds=600', 'evaluation.everySamples=100000000'],
@@ -190,15 +189,6 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
   });
 
   describe('one after another', { concurrent: false }, () => {
-    test('reach the target behind NATs that allow no direct connection', async (context) => {
-      const lab = await Lab.start('random-port', context);
-      await lab.relay(0);
-      const invitation = await lab.train('quick', ['--relay', RELAYS[0]!]);
-      context.expect(await lab.outcome()).toEqual(equalModels(0));
-      for (const { stdout, stderr } of lab.peers)
-        context.expect(stdout + stderr).not.toContain(invitation.slice(8, 40));
-    });
-
     test('connect directly, contact only given addresses, survive a move, and outlive the relay', async (context) => {
       const { expect } = context;
       const lab = await Lab.start('port-preserving', context);
@@ -290,12 +280,14 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
 
     test('use a public peer as their relay, and go on when it dies', async (context) => {
       const lab = await Lab.start('port-preserving', context);
-      await lab.train('endless', ['--join', RELAYS[0]!], 'public0');
+      const invitation = await lab.train('endless', ['--join', RELAYS[0]!], 'public0');
       await lab.connected('direct');
       await lab.peers.shift()!.destroy();
       await lab.exchanging();
       lab.stop();
       context.expect(await lab.outcome()).toEqual(equalModels(3, 2));
+      for (const { stdout, stderr } of lab.peers)
+        context.expect(stdout + stderr).not.toContain(invitation.slice(8, 40));
     });
   });
 });

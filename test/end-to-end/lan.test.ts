@@ -105,11 +105,6 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
   });
   afterEach(() => hosts.close());
 
-  test.for(['012', '120', '210'])('end with one model if started in the order %s', async (order) => {
-    const run = new Run({});
-    await run.expectOneModel(await run.startAll([...order].map((index) => HOSTS[Number(index)]!)));
-  });
-
   test('keep runs with another key or name apart, and announce neither', async () => {
     const capture = hosts.spawn('server', ['tcpdump', '-lnAi', 'eth0', 'udp']);
     let packets = '';
@@ -135,14 +130,17 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
     await run.expectOneModel([...others, ...(await run.startAll(['desktop'], optionsOf))]);
   });
 
-  test.for(['192.168.1', '169.254.7'])('meet on %s.0 while their default routes lead elsewhere', async (network) => {
+  test.for([
+    ['192.168.1', HOSTS.toReversed()],
+    ['169.254.7', HOSTS],
+  ] as const)('meet on %s.0 in the order %j while their default routes lead elsewhere', async ([network, order]) => {
     for (const [index, host] of HOSTS.entries()) {
       shell(host, `ip address flush dev eth0; ip address add ${network}.${10 + index}/24 dev eth0`);
       shell(host, `ip link add vpn type veth peer name nowhere; ip address add 10.8.${index}.2/24 dev vpn`);
       shell(host, 'ip link set vpn up; ip link set nowhere up; ip route replace default dev vpn');
     }
     const run = new Run({});
-    await run.expectOneModel(await run.startAll(HOSTS));
+    await run.expectOneModel(await run.startAll(order));
   });
 
   test('name the likely causes while a firewall is in the way, and meet once it is open', async () => {

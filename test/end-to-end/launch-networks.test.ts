@@ -80,8 +80,14 @@ describeOnHosts('murmur launch over OpenSSH', () => {
     context.expect(status, stderr).toBe(0);
   });
 
-  test.concurrent('trains on hosts behind one-to-one NATs, at the addresses that ssh uses', async (context) => {
-    const { hosts, launch } = await startLab(context);
+  test.concurrent('trains behind one-to-one NATs at the addresses that ssh uses, and overrides an interactive login', async (context) => {
+    const interactive = [
+      'RemoteCommand tmux',
+      'RequestTTY force',
+      'LocalForward 8888 localhost:8888',
+      'ExitOnForwardFailure yes',
+    ];
+    const { hosts, launch } = await startLab(context, { settings: interactive.join('\n') });
     for (const [host, inner] of [['a', '192.168.50.2'] as const, ['b', '192.168.60.2'] as const]) {
       const [outer] = ADDRESSES[host];
       hosts.run(host, 'sh', '-ec', `ip address add ${inner} dev eth0; ip address del ${outer}/32 dev eth0`);
@@ -101,18 +107,6 @@ describeOnHosts('murmur launch over OpenSSH', () => {
     const { stderr } = await launch('--', 'true').ended;
     context.expect(stderr).toMatch(/the copy on node\d+ exited without joining/);
     context.expect(stderr).not.toMatch(/Connection|lost|remains/);
-  });
-
-  test.concurrent('overrides the settings of an interactive login', async (context) => {
-    const interactive = [
-      'RemoteCommand tmux',
-      'RequestTTY force',
-      'LocalForward 8888 localhost:8888',
-      'ExitOnForwardFailure yes',
-    ];
-    const { launch } = await startLab(context, { settings: interactive.join('\n') });
-    const { status, stderr } = await launch(...LOOP).ended;
-    context.expect(status, stderr).toBe(0);
   });
 
   test.concurrent("names logind's setting if a host ends the agent with its session", async (context) => {
