@@ -62,17 +62,19 @@ for (const [name, create] of Object.entries(engines)) {
       expect(detached.status, detached.stderr).toBe(0);
       const { folder } = JSON.parse(detached.stdout);
       await workplace.write(SCRIPT, 'throw new Error("edited after the launch");');
+
+      const watch = engine.start('watch', '--port=0');
+      await until(() => watch.stdout.includes('http'));
+      await engine.evaluate(`
+        import { setTimeout as delay } from 'node:timers/promises';
+        const page = '${/http\S+/.exec(watch.stdout)![0].replace('/?', '/content?')}';
+        while (!(await (await fetch(page)).text()).includes('training, 2 members')) await delay(500);`);
+      watch.kill('SIGTERM');
       const isTraining = ({ state, samples }: { state: string; samples: number }) =>
         state === 'training' && samples > 0;
       await until(async () =>
         JSON.parse((await engine.start('status', '--json').ended).stdout).peers.every(isTraining),
       );
-
-      const watch = engine.start('watch', '--port=0');
-      await until(() => watch.stdout.includes('http'));
-      const page = `fetch('${/http\S+/.exec(watch.stdout)![0].replace('/?', '/content?')}').then((r) => r.text()).then(console.log)`;
-      await until(async () => /training, 2 members/.test(await engine.evaluate(page)));
-      watch.kill('SIGTERM');
 
       const stopped = await engine.start('stop', folder, '--json').ended;
       expect(stopped.status, stopped.stderr).toBe(0);

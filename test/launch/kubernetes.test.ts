@@ -1,5 +1,5 @@
 /** @module-tag root */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { type BuiltMurmur, until } from '../end-to-end/built-murmur.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
@@ -47,13 +47,20 @@ describeOnHosts('on Kubernetes', () => {
       const { peers } = JSON.parse((await cluster.start('status', '--json').ended).stdout);
       return peers.map(({ state, starts }: { state: string; starts: number }) => (state === 'training' ? starts : 0));
     };
+    const restarted = (index: number) =>
+      until(() => {
+        const [mirror] = globSync(workplace.path(`runs/*/hosts/${index}.journal`));
+        return readFileSync(mirror!, 'utf8').split('"type":"started"').length > 2;
+      });
     await printed(launcher, /training, 2 members/g, 2);
     expect((await cluster.shell(`kubectl logs ${pod(1)}`)).join('\n')).toMatch(
       /training started with 2 members.*round \d/s,
     );
     await cluster.shell(`kubectl delete ${pod(0)}`);
+    await restarted(0);
     await until(async () => `${await starts()}` === '2,1');
     await cluster.shell(`kubectl annotate ${pod(1)} test/kill=now`);
+    await restarted(1);
     await until(async () => `${await starts()}` === '2,2');
     launcher.interruptGroup();
 
@@ -83,7 +90,7 @@ describeOnHosts('on Kubernetes', () => {
     [['--namespace=default'], /in the namespace default, you may not create jobs/],
     [['--context=nowhere'], /context .*nowhere/],
   ])('%j is refused before anything is created', async (flags, message) => {
-    const { status, stderr } = await cluster.launch('small.mjs', ...flags).ended;
+    const { status, stderr } = await cluster.launch('--peers=2', ...flags, '--', 'node', 'fit.mjs').ended;
     expect([status, stderr, existsSync(workplace.path('runs'))]).toEqual([2, expect.stringMatching(message), false]);
   });
 
