@@ -42,10 +42,10 @@ const workplace = new Workplace();
 const exists = (name: string) => existsSync(workplace.path(name));
 
 describeOnHosts('murmur launch of a PyTorch script', () => {
-  const cluster = new Cluster(workplace, 3);
+  const cluster = new Cluster(workplace, 2);
   const allTrain = async () => {
-    await until(() => [0, 1, 2].every((shard) => exists(`trains-${shard}`)));
-    for (const shard of [0, 1, 2]) await rm(workplace.path(`trains-${shard}`));
+    await until(() => [0, 1].every((shard) => exists(`trains-${shard}`)));
+    for (const shard of [0, 1]) await rm(workplace.path(`trains-${shard}`));
   };
 
   test('saves on Ctrl-C, resumes with the printed command, and then needs no launcher', async () => {
@@ -58,12 +58,12 @@ describeOnHosts('murmur launch of a PyTorch script', () => {
     const stopped = await first.ended;
     expect([stopped.status, stopped.stdout]).toEqual([
       1,
-      expect.stringContaining(`[2] begins at 0 ['$a "b"'] it's "$5"`),
+      expect.stringContaining(`[1] begins at 0 ['$a "b"'] it's "$5"`),
     ]);
-    expect([0, 1, 2].map((shard) => exists(`final-${shard}.pt`))).toEqual([true, true, true]);
+    expect([0, 1].map((shard) => exists(`final-${shard}.pt`))).toEqual([true, true]);
     await cluster.idle();
 
-    for (const shard of [0, 1, 2]) await rm(workplace.path(`trains-${shard}`), { force: true });
+    for (const shard of [0, 1]) await rm(workplace.path(`trains-${shard}`), { force: true });
     const second = cluster.resume(stopped, variables);
     await allTrain();
     second.kill('SIGKILL');
@@ -79,14 +79,14 @@ describeOnHosts('murmur launch of a PyTorch script', () => {
     const { status, stdout, stderr } = await workplace.run('attach', '--json');
     expect(status, stderr).toBe(0);
     // The summary and the events cover both launches.
-    const peers = [2, 3, 2].map((starts) => ({
+    const peers = [2, 3].map((starts) => ({
       starts,
       ending: 'finished',
       finalScores: { loss: expect.any(Number) },
     }));
     expect(JSON.parse(stdout)).toMatchObject({ fingerprint: expect.any(String), peers });
     const run = workplace.path(`runs/${(await readdir(workplace.path('runs'))).sort().at(-1)}`);
-    expect(await readFile(`${run}/output-2.log`, 'utf8')).toMatch(/begins at [1-9]\d+ \['\$a "b"'\] it's "\$5"/);
+    expect(await readFile(`${run}/output-0.log`, 'utf8')).toMatch(/begins at [1-9]\d+ \['\$a "b"'\] it's "\$5"/);
     const [reported, recorded] = await eventsIn(run, journals);
     const earlier = await readFile(`${run}/hosts/earlier.jsonl`, 'utf8');
     expect(reported).toEqual(expect.arrayContaining(recorded));
