@@ -8,6 +8,7 @@ import io
 import json
 import logging
 import os
+import re
 import subprocess
 import sys
 import time
@@ -26,9 +27,10 @@ from murmuration._torch import device as _device
 from murmuration._torch import doctor as _doctor
 from murmuration._torch import group as _group
 from murmuration._torch import stage_buffer
+from murmuration._torch.staging import Stage
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
-from support import PINNED_PLAN, ROOT, faults_in, in_process, places
+from support import FORK, PINNED_PLAN, ROOT, faults_in, in_process, places, streamed
 
 # Each has a kernel for CUDA and MPS in native_functions.yaml of PyTorch 2.1, or is composed of such.
 PORTABLE_OPERATORS = {
@@ -362,16 +364,6 @@ def test_objects_do_not_go_through_a_group_of_gpus(tmp_path):
         assert first() == second() == ("result", [False])
 
 
-def doctor(device, folder, planted=""):
-    (folder / "sitecustomize.py").write_text(planted)
-    paths = os.pathsep.join(map(str, [folder, ROOT / "python/src"]))
-    command = [sys.executable, "-m", "murmuration", "doctor", "--device", device, "--json"]
-    result = subprocess.run(command, env={**os.environ, "PYTHONPATH": paths}, capture_output=True, text=True)
-    # A failed test shows what the doctor has found.
-    print(result.stdout)
-    return result.returncode, {each["check"]: each["state"] for each in json.loads(result.stdout)["findings"]}
-
-
 def test_the_doctor_waits_for_slow_peers_but_not_for_stalled_ones(monkeypatch):
     monkeypatch.setattr(_doctor, "STALL_SECONDS", 0.01)
     slow, failed, stalled = (concurrent.futures.Future() for _ in range(3))
@@ -395,18 +387,26 @@ def test_the_doctor_waits_for_slow_peers_but_not_for_stalled_ones(monkeypatch):
         _doctor._results_of([stalled, failed], none)
 
 
-def test_the_doctor_names_a_missing_device(tmp_path):
-    assert doctor("cuda", tmp_path) == (1, {"software": "good", "device": "bad"})
+def test_the_doctor_names_a_missing_device():
+    command = [sys.executable, "-m", "murmuration", "doctor", "--device", "cuda", "--json"]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
+    result = subprocess.run(command, env=environment, capture_output=True, text=True)
+    states = {each["check"]: each["state"] for each in json.loads(result.stdout)["findings"]}
+    assert (result.returncode, states) == (1, {"software": "good", "device": "bad"})
 
 
-def test_the_doctor_notices_ruined_weights_whose_fingerprints_are_equal(tmp_path):
-    planted = """
-import sys
-if "--multiprocessing-fork" in sys.orig_argv:
-    from murmuration._torch.staging import Stage
+def examine_with_wrong_corrections(send):
+    """The peers are forked, so that they have the fault and the smaller workload too."""
+    _doctor.multiprocessing.get_context = lambda _: FORK
+    _doctor.Model.SHAPES, _doctor.STEP_SECONDS = ((512, 512), (512, 64, 3, 3), (512, 512)), 0
     correct = Stage.correct
     Stage.correct = lambda self, slices: (self.dense.host[0].add_(1e-3), correct(self, slices))
-"""
-    status, states = doctor("cpu", tmp_path, planted)
-    # Peers that crash or hang are bad too, but have no slowdown.
-    assert (status, states["training"], states["slowdown"]) == (1, "bad", "good")
+    send({each["check"]: each for each in _doctor.findings("cpu")})
+
+
+@streamed
+def test_the_doctor_notices_ruined_weights_whose_fingerprints_are_equal():
+    with in_process(examine_with_wrong_corrections) as (_, receive):
+        training = receive()["training"]
+    assert training["state"] == "bad"
+    assert re.search(r"and [1-9]\d* others have changed$", training["found"])
