@@ -14,13 +14,19 @@ from support import TIMEOUT, in_process
 
 def in_group(size, function, *arguments, machines=None, timeout=TIMEOUT):
     """Returns the result of `function(rank, *arguments)` for each rank. `machines` has the machine of each rank."""
+    with group_of(size, function, *arguments, machines=machines, timeout=timeout) as ranks:
+        return [receive() for _, receive in ranks]
+
+
+@contextlib.contextmanager
+def group_of(size, function, *arguments, machines=None, timeout=TIMEOUT):
+    """Yields the process of each rank, and a function that receives its result."""
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
         options = {"init_method": Path(folder, "store").as_uri(), "timeout": datetime.timedelta(seconds=timeout)}
-        ranks = [
+        yield [
             stack.enter_context(in_process(_run_rank, rank, size, options, machines, function, *arguments))
             for rank in range(size)
         ]
-        return [receive() for _, receive in ranks]
 
 
 def _run_rank(send, rank, size, options, machines, function, *arguments):

@@ -1,10 +1,7 @@
 """`join_ddp`, which replaces the all-reduce of a DDP job."""
 
-import contextlib
-import io
 import os
 import time
-from unittest import mock
 
 import pytest
 import torch
@@ -14,10 +11,9 @@ from torch.distributed.algorithms.ddp_comm_hooks import default_hooks
 from torch.nn.parallel import DistributedDataParallel
 
 import murmuration
-from ddp_support import in_group, weights_of
+from ddp_support import group_of, in_group, weights_of
 from murmuration import MurmurationError
-from murmuration._core import live_swarms
-from support import assert_agree, loss_of, mlp, sgd, state_of, train, whole_and_streamed
+from support import TIMEOUT, assert_agree, loss_of, mlp, sgd, state_of, train, whole_and_streamed
 
 
 def train_and_finish(rank):
@@ -110,7 +106,8 @@ def test_the_learning_rate_is_that_of_the_combined_batch():
     assert in_group(2, rate_factors)[0] == pytest.approx([2**0.25, 1, 2**-0.5, 0.5])
 
 
-def end_without_finish(rank, ending):
+def end_without_finish(rank, ending, folder):
+    os.dup2(os.open(folder / str(rank), os.O_WRONLY | os.O_CREAT), 2)
     model = DistributedDataParallel(mlp())
     optimizer, start = sgd(model), state_of(model)
     swarm = murmuration.join_ddp(model, optimizer)
@@ -121,14 +118,16 @@ def end_without_finish(rank, ending):
     elif ending == "load":
         model.load_state_dict(start)
     dist.destroy_process_group()
-    with contextlib.redirect_stderr(io.StringIO()) as errors, mock.patch("os._exit") as exits:
-        live_swarms._leave_all()
-    return exits.call_args == mock.call(1) and "call swarm.finish() on all ranks" in errors.getvalue()
 
 
 @pytest.mark.parametrize("ending", ["exit", "leave", "load"])
-def test_a_job_that_ends_with_replicas_by_mistake_fails(ending):
-    assert in_group(2, end_without_finish, ending) == [ending == "exit", False]
+def test_a_job_that_ends_with_replicas_by_mistake_fails(ending, tmp_path):
+    with group_of(2, end_without_finish, ending, tmp_path) as ranks:
+        for process, _ in ranks:
+            process.join(TIMEOUT)
+        assert [process.exitcode for process, _ in ranks] == [int(ending == "exit"), 0]
+    errors = [(tmp_path / str(rank)).read_text() for rank in range(2)]
+    assert ["call swarm.finish() on all ranks" in each for each in errors] == [ending == "exit", False]
 
 
 def refusals(_):
