@@ -1,7 +1,10 @@
 import concurrent.futures
 import inspect
 import os
+import shlex
+import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -62,6 +65,21 @@ def is_streamed(request):
 def own_process():
     with concurrent.futures.ProcessPoolExecutor(1, processes) as pool:
         yield pool
+
+
+@pytest.fixture(scope="session")
+def python():
+    """A command that runs a script or `-c` code like `sys.executable`, but has imported PyTorch already."""
+    # The path of a socket must be short.
+    with tempfile.TemporaryDirectory() as folder:
+        arguments = [str(Path(__file__).with_name("warm_python.py")), f"{folder}/socket"]
+        command = Path(folder, "python")
+        command.write_text(f'#!/bin/sh\nexec {shlex.join([sys.executable, "-S", *arguments])} "$@"\n')
+        command.chmod(0o700)
+        with subprocess.Popen([sys.executable, *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+            assert server.stdout.readline() == b"ready\n"
+            yield str(command)
+            server.kill()
 
 
 def pytest_pyfunc_call(pyfuncitem):

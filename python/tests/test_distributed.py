@@ -1,6 +1,7 @@
 """Scripts and rivals on the simulator's `torch.distributed` backend."""
 
 import runpy
+import sys
 from pathlib import Path
 
 import pytest
@@ -17,7 +18,9 @@ LINK = "--peers=2 --uplink=8mbit --latency=0ms --step=100ms"
 
 
 def test_each_operation_is_timed_or_refused_by_name(tmp_path):
-    summary, (printed,) = simulate(tmp_path, f"{LINK} --strategy=distributed", SCRIPTS / "operations.py")
+    summary, (printed,) = simulate(
+        tmp_path, f"{LINK} --strategy=distributed", sys.executable, SCRIPTS / "operations.py"
+    )
     names = ["recv without src", "monitored_barrier", "an operation on a sparse tensor", "Work.is_completed"]
     assert [each.partition("cannot time ")[2].partition(";")[0] for each in printed["refusals"]] == names
     assert printed["ports"] == []
@@ -30,12 +33,12 @@ def test_each_operation_is_timed_or_refused_by_name(tmp_path):
 
 
 @pytest.fixture(scope="module")
-def rivals(tmp_path_factory):
+def rivals(python, tmp_path_factory):
     """The first strategy is the example of the manual."""
     folder = tmp_path_factory.mktemp("rivals")
     (folder / "gossip.py").write_text(GUIDE.read_text().split("```python\n")[1].partition("```")[0])
     flags = f"{LINK} --strategy={folder}/gossip.py --set=parameters.local_steps=5"
-    simulate(folder, flags, SCRIPTS / "rivals.py", folder / "results.pt")
+    simulate(folder, flags, python, SCRIPTS / "rivals.py", folder / "results.pt")
     return {**torch.load(folder / "results.pt"), "events": next(folder.glob("*/events.jsonl"))}
 
 

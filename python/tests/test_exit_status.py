@@ -46,8 +46,8 @@ main()
     ("ending", "blocked", "status"),
     [("return", "checkpoint", 1), ("finish", "checkpoint", 1), ("SIGTERM", "loop.pt", 1), ("SIGTERM", "other", 0)],
 )
-def test_the_status_tells_whether_the_last_checkpoint_was_written(ending, blocked, status, tmp_path):
-    command = [sys.executable, "-c", SCRIPT, ending, blocked]
+def test_the_status_tells_whether_the_last_checkpoint_was_written(ending, blocked, status, python, tmp_path):
+    command = [python, "-c", SCRIPT, ending, blocked]
     result = subprocess.run(command, cwd=tmp_path, env=environment(), capture_output=True, text=True)
     assert (result.returncode, "SAVE_FAILED" in result.stderr) == (status, status == 1), result.stderr
     assert "Traceback" not in result.stderr
@@ -83,10 +83,10 @@ ENDINGS = {
 }
 
 
-def test_a_script_that_neither_finishes_nor_leaves_fails_and_keeps_a_nonzero_status(tmp_path):
+def test_a_script_that_neither_finishes_nor_leaves_fails_and_keeps_a_nonzero_status(python, tmp_path):
     logs = [tmp_path / str(shard) for shard in range(len(ENDINGS))]
     commands = [
-        [sys.executable, "-c", UNFINISHED + ending, json.dumps(place), log]
+        [python, "-c", UNFINISHED + ending, json.dumps(place), log]
         for ending, place, log in zip(ENDINGS, places(len(ENDINGS)), logs)
     ]
     pipe = subprocess.PIPE

@@ -269,22 +269,26 @@ def test_a_wrapped_loader_is_split():
 SAVING_SCRIPT = """
 import torch, murmuration
 swarm = murmuration.join(torch.nn.Linear(4, 4))
-print("hash", hash("label"), flush=True)
 swarm.finish()
 assert torch.save is not torch.serialization.save
 torch.save({}, "last.pt")
 """
 
 
-def test_copies_share_their_hash_seed_and_save_atomically(tmp_path):
-    (tmp_path / "train.py").write_text(SAVING_SCRIPT)
-    command = [sys.executable, "-m", "murmuration", "exec", "--peers", "2", "--", sys.executable, "train.py"]
+def run_two_copies(python, script, folder):
+    command = [sys.executable, "-m", "murmuration", "exec", "--peers", "2", "--", python, "-c", script]
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
-    ran = subprocess.run(
-        command, cwd=tmp_path, env=environment, timeout=TIMEOUT, capture_output=True, text=True, check=True
-    )
-    first, second = (line.split()[-1] for line in ran.stdout.splitlines() if " hash " in line)
+    return subprocess.run(command, cwd=folder, env=environment, timeout=TIMEOUT, stdout=subprocess.PIPE, text=True)
+
+
+def test_copies_share_their_hash_seed(tmp_path):
+    output = run_two_copies(sys.executable, "print('hash', hash('label'))", tmp_path).stdout
+    first, second = (line.split()[-1] for line in output.splitlines() if "] hash " in line)
     assert first == second
+
+
+def test_copies_save_atomically(python, tmp_path):
+    run_two_copies(python, SAVING_SCRIPT, tmp_path).check_returncode()
     assert torch.load(tmp_path / "last.pt") == {}
     assert not list(tmp_path.glob(".murmuration*"))
 

@@ -25,21 +25,22 @@ swarm.log(trace=model.weight.trace())
 """
 
 
-def simulate(out):
+def simulate(python, out):
     flags = ["--peers=2", "--uplink=1mbit", "--step=200ms", f"--out={out}", "--json"]
-    command = [sys.executable, "-m", "murmuration", "exec", *flags, "--", sys.executable, "-c", SCRIPT]
+    command = [sys.executable, "-m", "murmuration", "exec", *flags, "--", python, "-c", SCRIPT]
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
     output = subprocess.run(command, env=environment, check=True, stdout=subprocess.PIPE, timeout=TIMEOUT).stdout
     return json.loads(output), next(out.glob("*/events.jsonl")).read_text()
 
 
-def test_an_unseeded_script_repeats_exactly_on_virtual_time(tmp_path):
-    summary, events = simulate(tmp_path / "first")
+def test_an_unseeded_script_repeats_exactly_on_virtual_time(python, tmp_path):
+    summary, events = simulate(sys.executable, tmp_path / "first")
     assert summary["fingerprint"] is not None
     assert "same first step" not in events
     assert summary["peers"][0]["finalScores"]["trace"] > 10
     assert summary["trainingSeconds"] >= 40 * 0.2
-    assert simulate(tmp_path / "second") == (summary, events)
+    # Here, PyTorch has been imported first.
+    assert simulate(python, tmp_path / "second") == (summary, events)
 
 
 def test_the_seed_of_a_scenario_differs_by_shard_and_keeps_that_of_the_script():
@@ -56,7 +57,6 @@ def test_the_seed_of_a_scenario_differs_by_shard_and_keeps_that_of_the_script():
 
 # The learning rate decays by epoch, and shard 0 may compress its replica.
 EPOCHS_SCRIPT = """
-import gc; gc.disable()
 import os, sys, murmuration, torch
 
 torch.manual_seed(0)
@@ -99,8 +99,8 @@ with murmuration.join(model, optimizer):
 """
 
 
-def result_of(folder, flags, script, *arguments):
-    command = [sys.executable, "-m", "murmuration", *flags, "--json", "--", sys.executable, "-c", script, *arguments]
+def result_of(python, folder, flags, script, *arguments):
+    command = [sys.executable, "-m", "murmuration", *flags, "--json", "--", python, "-c", script, *arguments]
     paths = os.pathsep.join(str(ROOT / each) for each in ("python/src", "python/tests"))
     environment = {**os.environ, "PYTHONPATH": paths}
     ran = subprocess.run(command, cwd=folder, env=environment, check=False, stdout=subprocess.PIPE, timeout=TIMEOUT)
@@ -110,18 +110,21 @@ def result_of(folder, flags, script, *arguments):
 COMPARE = ["compare", "--peers=2", "--steps=300ms", "--target=loss=0.5"]
 
 
-def test_a_rate_that_decays_by_epoch_gets_no_verdict_without_lengths(tmp_path):
-    result = result_of(tmp_path, COMPARE, EPOCHS_SCRIPT, "4")
+def test_a_rate_that_decays_by_epoch_gets_no_verdict_without_lengths(python, tmp_path):
+    result = result_of(python, tmp_path, COMPARE, EPOCHS_SCRIPT, "4")
     assert result["reasons"] == ["SCHEDULES_DIFFER"]
     assert "the learning rates of 2 peers and one machine follow different schedules" in result["verdict"]
 
 
-def test_a_dense_peer_is_not_compared_with_a_compressed_machine(tmp_path):
-    result = result_of(tmp_path, COMPARE, EPOCHS_SCRIPT, "6", "small")
+def test_a_dense_peer_is_not_compared_with_a_compressed_machine(python, tmp_path):
+    result = result_of(python, tmp_path, COMPARE, EPOCHS_SCRIPT, "6", "small")
     assert result["reasons"] == ["REPLICAS_DIFFER"]
     rows = [(row["replica"], row["reached"]) for row in result["rows"]]
     assert rows == [("sparsity 0.9", 0), ("sparsity 0.9", 0), (None, 1)]
 
 
-def test_a_timed_step_includes_the_work_of_its_gpu(tmp_path):
-    assert result_of(tmp_path, ["exec", "--peers=1", "--uplink=20mbit"], GPU_SCRIPT)["simulation"]["step"]["ms"] >= 95
+def test_a_timed_step_includes_the_work_of_its_gpu(python, tmp_path):
+    assert (
+        result_of(python, tmp_path, ["exec", "--peers=1", "--uplink=20mbit"], GPU_SCRIPT)["simulation"]["step"]["ms"]
+        >= 95
+    )

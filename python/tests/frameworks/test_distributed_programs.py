@@ -25,7 +25,7 @@ def test_five_programs_have_the_losses_of_gloo(tmp_path):
         for rank in "01"
     ]
     real = [json.loads(line) for each in ranks for line in each.communicate()[0].splitlines() if line.startswith(b"{")]
-    summary, simulated = simulate(tmp_path, "--peers=2 --strategy=distributed --step=50ms", *ARGUMENTS)
+    summary, simulated = simulate(tmp_path, "--peers=2 --strategy=distributed --step=50ms", sys.executable, *ARGUMENTS)
     assert len(real) == 5
     assert [each["loss"] for each in simulated] == [each["loss"] for each in real]
     assert [each["samples"] for each in summary["peers"]] == [30, 30]
