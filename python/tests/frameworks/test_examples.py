@@ -22,7 +22,7 @@ def test_every_example_has_a_test():
     assert all(f"test_{path.stem}" in globals() for path in EXAMPLES.glob("*.py"))
 
 
-def run_on_bars(tmp_path, script, *arguments):
+def run_on_bars(python, tmp_path, script, *arguments):
     """Runs two peers of an example on a stand-in for MNIST, and returns their output."""
     # The label of an image is the position of its bright bar.
     labels = torch.arange(100) % 10
@@ -32,13 +32,13 @@ def run_on_bars(tmp_path, script, *arguments):
         for name, header, values in (("images-idx3", 16, images), ("labels-idx1", 8, labels)):
             content = bytes(header) + bytes(values.flatten().tolist())
             (tmp_path / f"{split}-{name}-ubyte.gz").write_bytes(gzip.compress(content))
-    return run_two_peers(tmp_path, script, "--data", tmp_path, *arguments)
+    return run_two_peers(python, tmp_path, script, "--data", tmp_path, *arguments)
 
 
-def run_two_peers(tmp_path, script, *arguments):
+def run_two_peers(python, tmp_path, script, *arguments):
     murmur = ["node", ROOT / "dist/bin/murmur.js", "exec", "--peers", "2", "--"]
     result = subprocess.run(
-        [*murmur, sys.executable, EXAMPLES / script, *arguments],
+        [*murmur, python, EXAMPLES / script, *arguments],
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(ROOT / "python/src")},
         stdout=subprocess.PIPE,
@@ -50,31 +50,42 @@ def run_two_peers(tmp_path, script, *arguments):
     return result.stdout
 
 
-def test_mnist(tmp_path):
-    output = run_on_bars(tmp_path, "mnist.py", "--steps", "100")
+def torchrun(python, ranks, *script, folder=None, **variables):
+    launcher = [
+        python,
+        "-c",
+        "from torch.distributed.run import main; main()",
+        "--standalone",
+        "--local-addr=127.0.0.1",
+    ]
+    env = {**os.environ, **variables, "PYTHONPATH": str(ROOT / "python/src"), "PYTHON_EXEC": python}
+    command = [*launcher, f"--nproc-per-node={ranks}", *script]
+    return subprocess.check_output(command, cwd=folder, env=env, text=True, timeout=TIMEOUT)
+
+
+def test_mnist(python, tmp_path):
+    output = run_on_bars(python, tmp_path, "mnist.py", "--steps", "100")
     assert len(re.findall(r"accuracy: 1\.0000", output)) == 2, output
 
 
-def test_three_sites(tmp_path):
-    output = run_on_bars(tmp_path, "three_sites.py", "--steps", "200")
+def test_three_sites(python, tmp_path):
+    output = run_on_bars(python, tmp_path, "three_sites.py", "--steps", "200")
     assert len(re.findall(r"accuracy on all digits: 1\.0000", output)) == 2, output
 
 
-def test_compressed(tmp_path):
-    output = run_on_bars(tmp_path, "compressed.py", "--steps", "600")
+def test_compressed(python, tmp_path):
+    output = run_on_bars(python, tmp_path, "compressed.py", "--steps", "600")
     assert len(re.findall(r"accuracy 1\.0000", output)) == 2, output
     assert (tmp_path / "runs/lenet.mur").stat().st_size < 20_000
 
 
-def test_fsdp(tmp_path):
+def test_fsdp(python, tmp_path):
     (tmp_path / "text.txt").write_text("the quick brown fox " * 100)
 
     def run_site(ranks, place):
         variables = {f"MURMUR_{name.upper()}": str(value) for name, value in place.items() if name != "shard"}
-        torchrun = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--local-addr=127.0.0.1"]
         script = [EXAMPLES / "fsdp.py", "text.txt", "--width=16", "--steps=10", f"--out={ranks}.mur"]
-        env = {**os.environ, **variables, "PYTHONPATH": str(ROOT / "python/src")}
-        subprocess.run([*torchrun, f"--nproc-per-node={ranks}", *script], cwd=tmp_path, env=env, check=True)
+        torchrun(python, ranks, *script, folder=tmp_path, **variables)
 
     in_threads(run_site, [2, 1], places(2))
     assert (tmp_path / "2.mur").read_bytes() == (tmp_path / "1.mur").read_bytes()
@@ -88,11 +99,13 @@ def save_tokenizer_and_text(tmp_path):
     (tmp_path / "text.txt").write_text(" ".join(words * 300))
 
 
-def test_mlx_lora(tmp_path):
+def test_mlx_lora(python, tmp_path):
     sizes = {"hidden_size": 16, "intermediate_size": 16, "num_attention_heads": 2, "num_hidden_layers": 1}
     LlamaForCausalLM(LlamaConfig(vocab_size=4, **sizes)).save_pretrained(tmp_path / "model")
     save_tokenizer_and_text(tmp_path)
-    output = run_two_peers(tmp_path, "mlx_lora.py", "--model=model", "--text=text.txt", "--steps=5", "--output=out")
+    output = run_two_peers(
+        python, tmp_path, "mlx_lora.py", "--model=model", "--text=text.txt", "--steps=5", "--output=out"
+    )
     assert output.count("saved out") == 1
     assert json.loads(next(tmp_path.glob("runs/*/summary.json")).read_text())["backend"] == "mlx"
     assert load_file(tmp_path / "out/adapters.safetensors")["model.layers.0.mlp.up_proj.lora_b"].any()
@@ -123,16 +136,6 @@ def test_with_accelerate(tmp_path):
     assert (tmp_path / "runs/accelerate/model.safetensors").exists()
 
 
-def test_ddp():
-    command = [
-        sys.executable,
-        "-m",
-        "torch.distributed.run",
-        "--standalone",
-        "--local-addr=127.0.0.1",
-        "--nproc-per-node=2",
-        EXAMPLES / "ddp.py",
-    ]
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
-    ran = subprocess.run([*command, "--epochs=1"], env=environment, capture_output=True, text=True, check=True)
-    assert float(re.search(r"validation loss (\S+)", ran.stdout)[1]) < 1
+def test_ddp(python):
+    output = torchrun(python, 2, EXAMPLES / "ddp.py", "--epochs=1")
+    assert float(re.search(r"validation loss (\S+)", output)[1]) < 1
