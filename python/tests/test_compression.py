@@ -63,9 +63,7 @@ def test_peers_with_different_replicas_share_one_sum(is_streamed, tmp_path):
     models = [convnet(dtype) for dtype in (torch.float32, torch.bfloat16, torch.float32)]
     forms = [{"sparsity": 0.8, "bits": 4}, {"sparsity": "2:4", "bits": 8}, {}]
     optimizers = [torch.optim.SGD(model.parameters(), lr=0.02) for model in models]
-    swarms = join_all(
-        models, optimizers, [place | form | {"max_steps": STEPS} for place, form in zip(places(3), forms)]
-    )
+    swarms = join_all(models, optimizers, [place | form | {"max_steps": 240} for place, form in zip(places(3), forms)])
     in_threads(train, models, optimizers, swarms)
     assert [swarm._syncs.plan["partition"] is not None for swarm in swarms] == [is_streamed] * 3
     summaries = finish_all(swarms)
