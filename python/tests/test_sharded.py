@@ -22,19 +22,20 @@ from murmuration._torch.model_tensor import local
 from murmuration._torch.sharding import shards
 from murmuration._torch.tracked_model import TrackedModel
 from murmuration._torch.weights import TorchWeights
-from support import ROOT, assert_agree, assert_same_bits, free_port, in_process, places, streamed
+from support import ROOT, assert_agree, assert_same_bits, free_port, in_process, places, processes, streamed
 
 SYMBOLS, WIDTH = 13, 16
 STEPS = 30
 
 
 @contextlib.contextmanager
-def site(ranks, folder, function, *arguments):
+def site(ranks, folder, function, *arguments, context=processes):
     """Runs `function(*arguments)` on each rank of a new group, and yields a function that returns their results."""
     with contextlib.ExitStack() as stack:
         store = folder / f"store-{len(os.listdir(folder))}-{random.getrandbits(32)}"
         started = [
-            stack.enter_context(in_process(_run_rank, rank, ranks, store, function, arguments)) for rank in range(ranks)
+            stack.enter_context(in_process(_run_rank, rank, ranks, store, function, arguments, context=context))
+            for rank in range(ranks)
         ]
         yield lambda: [receive() for _, receive in started]
 

@@ -1,18 +1,29 @@
 """Sites that partition their model with DeepSpeed ZeRO."""
 
+import importlib
 import os
 
 import pytest
 import torch
 
 import murmuration
+import test_sharded
 from language_model import tiny_gpt2
-from support import assert_agree, assert_same_bits, places, state_of, streamed
-from test_sharded import STEPS, SYMBOLS, Tiny, launcher_variables, site, train_peer
+from support import FORK, assert_agree, assert_same_bits, places, state_of, streamed
+from test_sharded import STEPS, SYMBOLS, Tiny, launcher_variables, train_peer
+
+pytestmark = pytest.mark.own_process
+
+
+def site(*arguments):
+    """DeepSpeed takes seconds to import, so the ranks are forked from a process that has done that."""
+    os.environ["DS_ACCELERATOR"] = "cpu"
+    importlib.import_module("deepspeed")
+    return test_sharded.site(*arguments, context=FORK)
 
 
 def import_deepspeed():
-    os.environ.update(DS_ACCELERATOR="cpu", **launcher_variables())
+    os.environ.update(launcher_variables())
     import deepspeed
 
     # DeepSpeed would take minutes to compile its collectives for shared memory.
