@@ -58,7 +58,7 @@ def test_the_ranks_of_a_ddp_job_end_with_equal_weights(train):
 
 
 def test_a_compressed_replica_trains_beside_a_dense_one_and_loads_from_its_file(train):
-    dense, compressed = train(habits.compressed, *EXEC)
+    dense, compressed = train(habits.compressed)
     assert (dense["zeros"], compressed["zeros"] >= 0.5) == (0, True)
     # The embedding stays dense, and is a sixth of the small form.
     assert compressed["file_bytes"] < dense["file_bytes"] / 3
