@@ -1,6 +1,7 @@
 /**
  * `murmuration/swarm`: the exchange without the built-in trainer. Keep your own loop with `joinSwarm`, or bring a
  * `Learner` and run it in the simulator or as a real peer. This entry point loads neither TensorFlow.js nor a data reader.
+ * Every training script imports it, so the engine and the simulators are loaded only by the functions that run them.
  */
 
 export type { EvaluateOptions, PooledScores, ScoreFunction } from '../loop/client/evaluation.ts';
@@ -19,5 +20,6 @@ export type { LocalWeights } from '../peer/learner/local-weights.ts';
 export type { SimulateOptions } from '../runner/simulator/simulate-options.ts';
 export { MurmurError } from '../src/support/errors.ts';
 export type { PeerResult, SwarmDefinition } from './learner/definition.ts';
-export { type RunPeerOptions, runPeer } from './learner/run-peer.ts';
+export { runPeer } from './learner/run-peer.ts';
 export { simulate } from './learner/simulate.ts';
+export type { RunPeerOptions } from './learner/tcp-peer.ts';

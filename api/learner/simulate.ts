@@ -1,7 +1,5 @@
 import { resolveSimulation, type SimulateOptions } from '../../runner/simulator/simulate-options.ts';
-import { runVirtualPeers } from '../../runner/simulator/virtual-swarm.ts';
-import { inlineTrainers } from '../../runner/simulator/virtual-trainers.ts';
-import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from './definition.ts';
+import type { PeerResult, SwarmDefinition } from './definition.ts';
 
 /**
  * Runs all peers of a swarm in this process, on virtual time and a simulated network. Deterministic learners give the same
@@ -9,6 +7,9 @@ import { type PeerResult, resolveSwarm, type SwarmDefinition, tensorsOf } from '
  */
 export async function simulate(definition: SwarmDefinition, options: SimulateOptions = {}): Promise<PeerResult[]> {
   const { stepMs, link, observers } = resolveSimulation(options);
+  const { resolveSwarm, tensorsOf } = await import('./definition.ts');
+  const { runVirtualPeers } = await import('../../runner/simulator/virtual-swarm.ts');
+  const { inlineTrainers } = await import('../../runner/simulator/virtual-trainers.ts');
   const swarm = resolveSwarm(definition);
   const { reports, replicas } = await runVirtualPeers(
     inlineTrainers(() => swarm),

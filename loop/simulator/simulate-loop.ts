@@ -1,6 +1,5 @@
 import type * as z from 'zod';
 import { type Links, linksOf } from '../../protocols/transports/simulated/link-settings.ts';
-import { faultsOf } from '../../runner/simulator/faults.ts';
 import { resolveSimulation, type SimulateOptions } from '../../runner/simulator/simulate-options.ts';
 import { check } from '../../src/config/check.ts';
 import { machinesOf, simulationSchema } from '../../src/config/simulation.ts';
@@ -12,7 +11,6 @@ import type { Swarm } from '../client/swarm-handle.ts';
 import { BUFFER_SLOTS } from '../process/messages.ts';
 import type { ChunkSlots } from '../process/transfer-buffer.ts';
 import type { LoopMachine } from './loop-machine.ts';
-import { VirtualLoops } from './virtual-loops.ts';
 import { virtualStorage } from './virtual-storage.ts';
 
 const RELAY = 'relay';
@@ -65,6 +63,8 @@ export async function simulateLoop<T>(
     pathOf: (from, to) => pathOf(from === RELAY ? to : from, to === RELAY ? from : to),
   });
   const slowness = Array.from({ length: machinesOf(checked, peers) }, (_, index) => 1 / (speeds[index] ?? 1));
+  const { faultsOf } = await import('../../runner/simulator/faults.ts');
+  const { VirtualLoops } = await import('./virtual-loops.ts');
   const loops = new VirtualLoops(
     {
       seed,
