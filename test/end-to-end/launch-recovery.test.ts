@@ -149,7 +149,8 @@ describeOnHosts('murmur launch on lab machines', () => {
     expect((await cluster.leftOn('second')).join()).toContain('swarm.key');
 
     await cluster.reboot('second', 'SIGKILL');
-    await rm(workplace.path(`first/${RUNS}`), { recursive: true });
+    // The peer may write a checkpoint while its folder is being emptied.
+    await rm(workplace.path(`first/${RUNS}`), { recursive: true, maxRetries: 10 });
     await cluster.idle();
     expect(await command('stop').ended).toMatchObject({
       status: 1,
