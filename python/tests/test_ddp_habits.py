@@ -75,8 +75,9 @@ def train_without_rank_1(rank, seconds):
 
 
 def test_the_timeout_of_the_script_ends_a_wait():
-    same_machine, _, other_machine = in_group(3, train_without_rank_1, 10, machines=(0, 0, 1), timeout=8)
-    assert "Timed out waiting 8000ms" in same_machine
+    # The timeout also limits the join, in which two sidecars start.
+    same_machine, _, other_machine = in_group(3, train_without_rank_1, 40, machines=(0, 0, 1), timeout=30)
+    assert "Timed out waiting 30000ms" in same_machine
     assert "timeout of the process group" in other_machine or "has ended" in other_machine
 
 

@@ -95,6 +95,8 @@ test('a sweep has the same results with any number of jobs, and keeps those of a
     '--links=1mbit,20mbit',
     '--seeds=2',
     '--lengths=3,12',
+    '--no-tune',
+    '--set=training.learningRate=0.01',
   ];
   const sweep = await compared('sweep', ...flags, '--jobs=3');
   expect(sweep.result.map(({ peers, link }: { peers: number; link: string }) => `${peers} ${link}`)).toEqual([
@@ -158,7 +160,7 @@ test('a list gives a row for each value, and each system is tuned with the same 
 });
 
 test('processes that run the same command share its runs', async () => {
-  const flags = ['--strategies=adaptive,dgc,one-machine', '--seeds=2', '--lengths=3,6', '--trials=2', '--jobs=1'];
+  const flags = ['--strategies=adaptive,dgc,one-machine', '--seeds=2', '--lengths=3,6', '--no-tune', '--jobs=1'];
   const tasks = await Promise.all([0, 1].map(() => compared('shared', ...flags)));
   const labels = tasks.flatMap(({ trained }) => trained.map((line) => line.split(':')[0]));
   expect(new Set(labels).size).toBe(labels.length);

@@ -22,7 +22,7 @@ IS_GPU = torch.cuda.is_available()
 DEVICE_NAME = torch.cuda.get_device_name() if IS_GPU else "the CPU with smaller models, not on a GPU"
 # The size of each model, the seconds of its step, and its steps.
 OVERHEAD_CASES = [("126M", 0.1, 160), ("1B", 0.3, 128)] if IS_GPU else [("9M", 0.15, 40)]
-SPEED_UP_SIZE, SPEED_UP_STEPS = ("34M", 500) if IS_GPU else ("1M", 40)
+SPEED_UP_SIZE, SPEED_UP_STEPS = ("34M", 500) if IS_GPU else ("1M", 16)
 # What the link carries per parameter and step. The runs on a CPU are too short for a slow link.
 BITS = 0.05 if IS_GPU else 2
 LEARNING_RATE = 2e-3
