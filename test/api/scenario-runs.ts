@@ -59,8 +59,8 @@ export class ScenarioRuns {
     const codes: string[] = [];
     const definition = { name: 'test', mode: 'simulated', peers: 2, limits: { epochs: 2 }, ...scenario } as const;
     const summary = await this.train(definition, {
-      out: join(this.folder, 'runs'),
       ...options,
+      out: options.out ?? join(this.folder, 'runs'),
       onEvent(event) {
         if (event.type === 'warning') codes.push(event.code);
         options.onEvent?.(event);

@@ -8,6 +8,8 @@ import type { SlicedTask } from '../../../src/support/sliced-task.ts';
 
 /** A loop can learn an update again by itself if that is under way for this many steps. */
 const LATE_STEPS = 16;
+/** A replica lacks the others' latest steps, so the shared weights may differ by this fraction of its change. */
+const USUAL_GAP = 0.2;
 /** A smaller fraction of an update is not worth another pass. */
 const MIN_OVERSHOOT = 0.1;
 
@@ -59,9 +61,11 @@ export class LateUpdates {
   /** Takes each update back through the residual, as far as the shared weights have gone past the loop's last ones. */
   *takeBack(): SlicedTask {
     const { accumulator } = this.#components.accumulator;
+    const { weights } = this.#components;
+    if ((yield* weights.gapToLast()) <= USUAL_GAP) return;
     for (const frame of this.#unseen) {
       const delta = decodeUpdate(frame, this.#config.layout, accumulator.unit);
-      const overshoot = this.#components.weights.overshootAlong(delta);
+      const overshoot = weights.overshootAlong(delta);
       if (overshoot >= MIN_OVERSHOOT) accumulator.accumulateUpdate(delta, -Math.min(1, overshoot));
       yield;
     }

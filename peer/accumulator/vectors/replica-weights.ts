@@ -172,6 +172,22 @@ export class ReplicaWeights {
     }
   }
 
+  /** Returns the distance of the shared weights from the loop's final weights, as a fraction of its whole change. */
+  *gapToLast(): SlicedTask<number> {
+    const { sum, unit } = this.accumulator;
+    let [gap, change] = [0, 0];
+    for (const { low, high } of chunksOf({ low: 0, high: this.#layout.size }, CHUNK_VALUES)) {
+      const shared = this.shared(low, high - low);
+      for (let at = low; at < high; at++) {
+        const beyond = shared[at - low]! - this.#handedOut[at]!;
+        gap += beyond ** 2;
+        change += (unit * sum.values[at]! - beyond) ** 2;
+      }
+      yield;
+    }
+    return Math.sqrt(gap / change) || 0;
+  }
+
   /** Returns by what multiple of an update the shared weights plus the residual lie beyond the loop's final weights. */
   overshootAlong(delta: Delta): number {
     const { positions, offset, values } = delta;
