@@ -26,9 +26,12 @@ export interface SchemaNode {
   readonly exclusiveMaximum?: number;
 }
 
-/** Converts a schema to JSON Schema. */
+const converted = new WeakMap<z.ZodType, SchemaNode>();
+
+/** Converts a schema to JSON Schema. That takes tens of milliseconds, so it is done once. */
 export function schemaNode(schema: z.ZodType): SchemaNode {
-  return z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }) as SchemaNode;
+  const convert = () => z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }) as SchemaNode;
+  return converted.getOrInsertComputed(schema, convert);
 }
 
 /** Error messages truncate a wrong value to this length. */
