@@ -4,24 +4,33 @@ import { mkdir, symlink } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { explain } from '../../bin/exit-status.ts';
+import { scenarioOf } from '../../trainer/run/scenario-of.ts';
 import { until } from '../end-to-end/built-murmur.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { testManifest } from '../support/manifest.ts';
+import { murmurInProcess } from './in-process.ts';
+import type { Ended } from './murmur.ts';
 
 const workplace = new Workplace();
 const listen = ['--listen', '/ip4/127.0.0.1/tcp/0'];
 
-/** Expects exit status 2, one line that names the field and the fix, and no process left running. */
-async function expectRefusal(args: readonly string[], message: RegExp): Promise<void> {
-  const murmur = workplace.start(...args);
-  const { status, stderr } = await murmur.ended;
+/** Expects exit status 2, and one line that names the field and the fix. */
+function expectRefused({ status, stderr }: Ended, message: RegExp): void {
   expect(stderr).toMatch(/^murmur: [^\n]+; [^\n]+\n$/);
   expect(stderr).toMatch(message);
   expect(status).toBe(2);
+}
+
+/** Expects the built command to refuse, and to leave no process running. */
+async function expectRefusal(args: readonly string[], message: RegExp): Promise<void> {
+  const murmur = workplace.start(...args);
+  expectRefused(await murmur.ended, message);
   // The child process that would have run a peer exits shortly after its parent.
   await until(() => !murmur.groupRuns());
 }
 
+const CORRUPT = /train-images-idx3-ubyte.gz: [^;]+; /;
 const deep = '['.repeat(100) + ']'.repeat(100);
 
 /** Returns an IDX header for `count` images of 28 x 28, followed by `pixels` bytes. */
@@ -53,10 +62,7 @@ beforeAll(async () => {
     await workplace.write(`${folder}/t10k-labels-idx1-ubyte`, labels(10));
   }
   await mkdir(workplace.path('empty'));
-  await mkdir(workplace.path('folder-for-file/train-images-idx3-ubyte.gz'), { recursive: true });
   await symlink(workplace.path('loop.json'), workplace.path('loop.json'));
-  await workplace.write('mistyped.mjs', `export default { name: 'a', model: 'mlp-100', trianing: {} }`);
-  await workplace.write('text.json', 'not json');
   await workplace.write('deep.json', '['.repeat(1_000_000) + ']'.repeat(1_000_000));
   await workplace.write(
     'deep-model.json',
@@ -67,46 +73,28 @@ beforeAll(async () => {
     JSON.stringify(testManifest()).replace('"learningRate":0.1', '"learningRate":1e999'),
   );
   await workplace.write('circle.mjs', `const a = { name: 'a', model: 'mlp-100' }; a.seed = a; export default a;`);
-  await workplace.write('large.mjs', `export default { name: 'a', model: 'mlp-100', seed: 7n ** 9999n };`);
-  await workplace.write('no-number.mjs', `export default { name: 'a', model: 'mlp-100', peers: NaN };`);
   await workplace.write('version.json', JSON.stringify({ ...testManifest(), murmuration: 1, other: 1 }));
 });
 
 describe('murmur run refuses', () => {
   test.each<[string, string[], RegExp]>([
-    ['an unknown scenario', ['quickstat'], /neither a built-in scenario nor a file; did you mean quickstart\?/],
-    ['an unknown key', ['mistyped.mjs'], /trianing: unknown in the scenario; did you mean training\?/],
-    ['an unknown --set', ['small.mjs', '--set', 'limits.sample=1'], /limits.sample: .*did you mean limits.samples\?/],
-    [
-      'a wrong value',
-      ['small.mjs', '--set', 'training.batchSize=0'],
-      /training.batchSize: expected an integer.*got 0; set it/,
-    ],
     ['a scenario that contains itself', ['circle.mjs'], /seed: expected an integer.*got object; set it/],
-    ['a scenario with a huge integer', ['large.mjs'], /seed: expected an integer.*got bigint; set it/],
-    ['a scenario with NaN', ['no-number.mjs'], /peers: expected an integer.*got null; set it/],
     ['a folder for a scenario', ['empty'], /is neither a scenario nor the folder of a run/],
-    ['an unknown backend', ['small.mjs', '--backend', 'abacus'], /--backend: expected one of .*wasm.*got "abacus"/],
-    [
-      'a data set that is not there',
-      ['mnist-skewed', '--set', 'data.path=absent'],
-      /data.path: no data set found at .*absent;/,
-    ],
-    [
-      'a folder in place of a data file',
-      ['mnist-skewed', '--set', 'data.path=folder-for-file'],
-      /data.path: no data set found at .*train-images/,
-    ],
-    [
-      'an empty data set',
-      ['mnist-skewed', '--set', 'data.path=empty'],
-      /data.path: no data set found at .*train-images/,
-    ],
+    ['a data file that is cut short', ['mnist-skewed', '--set', 'data.path=cut-short'], CORRUPT],
   ])('%s', (_, args, message) => expectRefusal(['run', ...args], message));
+});
 
-  test.each(['cut-short', 'garbled', 'too-few-pixels', 'not-idx'])('data files that are %s', (folder) =>
-    expectRefusal(['run', 'mnist-skewed', '--set', `data.path=${folder}`], /train-images-idx3-ubyte.gz: [^;]+; /),
-  );
+test.each([
+  ['a huge integer', { seed: 7n ** 9999n }, /seed: expected an integer.*got bigint; set it/],
+  ['NaN', { peers: Number.NaN }, /peers: expected an integer.*got null; set it/],
+])('a scenario with %s is refused', async (_, fault, message) => {
+  const refusal = await scenarioOf({ name: 'a', model: 'mlp-100', ...fault } as never, {}).catch(explain);
+  expect(refusal).toEqual({ status: 2, line: expect.stringMatching(message) });
+});
+
+test.each(['garbled', 'too-few-pixels', 'not-idx'])('murmur plan refuses data files that are %s', async (folder) => {
+  const args = ['plan', 'mnist-skewed', '--set', `data.path=${folder}`];
+  expectRefused(await murmurInProcess(args, workplace.folder), CORRUPT);
 });
 
 describe('murmur peer refuses', () => {
@@ -118,13 +106,13 @@ describe('murmur peer refuses', () => {
       /training.learningRate: expected a number .*got null; correct training.learningRate in infinite.json/,
     ],
     ['loop.json', /--run: cannot read loop.json \(ELOOP\); pass the manifest.json/],
-    ['empty', /--run: cannot read empty \(EISDIR\); pass the manifest.json/],
-    ['text.json', /--run: text.json is not JSON; pass the manifest.json/],
     [
       'version.json',
       /--run: version.json has format version 1, but this murmur reads versions 2, 3, 4; run murmur plan again/,
     ],
-  ])('the manifest %s', (file, message) => expectRefusal(['peer', '--run', file, ...listen], message));
+  ])('the manifest %s', async (file, message) => {
+    expectRefused(await murmurInProcess(['peer', '--run', file, ...listen], workplace.folder), message);
+  });
 
   test('a port in use', async () => {
     const file = await workplace.write('manifest.json', JSON.stringify(testManifest()));

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Overview } from '../../bin/data/overview.ts';
-import { murmur } from './murmur.ts';
+import { murmurInProcess } from './in-process.ts';
 
 let folder: string;
 beforeAll(async () => {
@@ -16,7 +16,7 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true }));
 
 test('murmur data lists the type and role of each column, and warns of extreme values', async () => {
-  const { stdout } = await murmur(['data', 'table.csv'], folder);
+  const { stdout } = await murmurInProcess(['data', 'table.csv'], folder);
   expect(stdout).toMatch(/^id +index +dropped/m);
   expect(stdout).toMatch(/^zip +category +input +3 +"02130", "02131", "02132"$/m);
   expect(stdout).toMatch(/^site\.code +number +input +1 /m);
@@ -26,7 +26,7 @@ test('murmur data lists the type and role of each column, and warns of extreme v
 
 test('--set retypes and drops columns, and --json lists them', async () => {
   const flags = ['--set', 'data.columns.site.code=category', '--set', 'data.columns.weight=drop', '--json'];
-  const overview: Overview = JSON.parse((await murmur(['data', 'table.csv', ...flags], folder)).stdout);
+  const overview: Overview = JSON.parse((await murmurInProcess(['data', 'table.csv', ...flags], folder)).stdout);
   expect(overview.columns!.map(({ name, role, inputs }) => [name, role, inputs])).toEqual([
     ['id', 'dropped', 0],
     ['zip', 'input', 3],
@@ -38,7 +38,7 @@ test('--set retypes and drops columns, and --json lists them', async () => {
 });
 
 test('an unknown type is refused with the known ones', async () => {
-  const { status, stderr } = await murmur(['data', 'table.csv', '--set', 'data.columns.zip=text'], folder);
+  const { status, stderr } = await murmurInProcess(['data', 'table.csv', '--set', 'data.columns.zip=text'], folder);
   expect(status).toBe(2);
   expect(stderr).toContain('data.columns.zip: expected one of "number", "category"');
 });

@@ -7,7 +7,7 @@ import type { Overview } from '../../bin/data/overview.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { writeImages } from '../support/image-folder.ts';
-import { murmur } from './murmur.ts';
+import { murmurInProcess } from './in-process.ts';
 
 let folder: string;
 beforeAll(async () => {
@@ -21,13 +21,13 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true }));
 
 const overviewOf = async (...args: string[]): Promise<Overview> => {
-  const { status, stdout, stderr } = await murmur(['data', ...args, '--json'], folder);
+  const { status, stdout, stderr } = await murmurInProcess(['data', ...args, '--json'], folder);
   expect([status, stderr]).toEqual([0, '']);
   return JSON.parse(stdout);
 };
 
 test('prints the kind, shapes, classes, a text preview of the first samples, and what was skipped', async () => {
-  const { status, stdout } = await murmur(['data', 'png', '--check'], folder);
+  const { status, stdout } = await murmurInProcess(['data', 'png', '--check'], folder);
   expect(status).toBe(0);
   const lines = stdout.split('\n');
   expect(lines[0]).toBe('png is read as data.kind=images');
@@ -65,9 +65,9 @@ test('distinguishes text from images, and applies scenario fields', async () => 
 });
 
 test('rejects a missing path and options that do not apply', async () => {
-  const nowhere = await murmur(['data', 'nowhere'], folder);
+  const nowhere = await murmurInProcess(['data', 'nowhere'], folder);
   expect([nowhere.status, nowhere.stderr]).toEqual([2, expect.stringContaining('the file or folder does not exist')]);
-  const wrong = await murmur(['data', 'png', '--set', 'data.context=9'], folder);
+  const wrong = await murmurInProcess(['data', 'png', '--set', 'data.context=9'], folder);
   expect([wrong.status, wrong.stderr]).toEqual([
     2,
     expect.stringContaining('data.context: this option is not supported'),

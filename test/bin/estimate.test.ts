@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { Workplace } from '../end-to-end/workplace.ts';
+import { murmurInProcess } from './in-process.ts';
+import { murmur } from './murmur.ts';
 
-const workplace = new Workplace();
 const estimate = (parameters: string, step: string, uplink: string, ...flags: string[]) =>
-  workplace.run('estimate', '--parameters', parameters, '--step', step, '--uplink', uplink, ...flags);
+  murmurInProcess(['estimate', '--parameters', parameters, '--step', step, '--uplink', uplink, ...flags]);
 
 test('GPT-2 on a home uplink is streamed', async () => {
   const { status, stdout } = await estimate('124M', '300ms', '20mbit');
@@ -38,7 +38,7 @@ test('fast steps on a fast link are limited by the sidecar, which lowers the spe
 });
 
 test('a size alone gives bits, cores and memory, marked as an estimate', async () => {
-  const { stdout } = await workplace.run('estimate', '--parameters', '8B');
+  const { stdout } = await murmur(['estimate', '--parameters', '8B']);
   expect(stdout).toMatch(/^This is an estimate for 4 peers.*0\.013 bits.*cores +21 .*host memory +99\.7 GB/s);
 });
 

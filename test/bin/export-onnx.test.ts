@@ -9,6 +9,7 @@ import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
 import { encodeOnnx } from '../../trainer/formats/onnx/encode-onnx.ts';
 import { quantized, randomModel } from '../interop/onnx/models.ts';
 import { chain, layer } from '../support/layer-examples.ts';
+import { murmurInProcess } from './in-process.ts';
 import { murmur } from './murmur.ts';
 
 const folder = await mkdtemp(join(tmpdir(), 'murmur-export-'));
@@ -25,7 +26,7 @@ test('an export with a uniform grid names the setting that makes it fast', async
 
 test('a file of swarm.save is refused with the cause and the fix', async () => {
   const file = fileURLToPath(new URL('../released/mur-4/replica.mur', import.meta.url));
-  const { status, stderr } = await murmur(['export', file, '--to', 'onnx', '--out', 'own.onnx'], folder);
+  const { status, stderr } = await murmurInProcess(['export', file, '--to', 'onnx', '--out', 'own.onnx'], folder);
   expect(status).toBe(2);
   expect(stderr).toMatch(/written by swarm.save, and holds weights without layers; .*murmuration.load.*torch.onnx/);
   expect(existsSync(join(folder, 'own.onnx'))).toBe(false);

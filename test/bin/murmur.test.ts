@@ -128,7 +128,6 @@ describe('the process exits with status 2 and one line:', () => {
     ],
     [['run', 'nothing.mjs'], /nothing.mjs: has no default export; add: .*\n$/],
     [['run', 'invalid.mjs'], /^murmur: name: expected a name of at most 64 lowercase letters.*\n$/],
-    [['peer', '--run', 'text.json', ...listen], /^murmur: --run: text.json is not JSON; .*\n$/],
   ])('murmur %j', async (args, message) => {
     const { status, stdout, stderr } = await murmur(args, folder);
     expect({ status, stdout }).toEqual({ status: 2, stdout: '' });

@@ -11,8 +11,10 @@ import { csvRecord } from '../../trainer/inference/csv.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { writeImages } from '../support/image-folder.ts';
+import { murmurInProcess } from './in-process.ts';
 
 const workplace = new Workplace();
+const murmur = (...args: string[]) => murmurInProcess(args, workplace.folder);
 const rowsOf = (csv: string) => Papa.parse<string[]>(csv.trimEnd(), { delimiter: ',' }).data;
 const sigmoid = (logit: number) => 1 / (1 + Math.exp(-logit));
 const near = (value: number) => expect.closeTo(value, 5);
@@ -68,7 +70,7 @@ beforeAll(async () => {
 describe('predict --csv', () => {
   test('writes one row for each input row, with its ID and every probability', async () => {
     await workplace.write('new.csv', 'plan,customer_id,age\nPro,007,14\n,,\n,C-3,\nBasic,"@a,""b""",8\n');
-    const { stdout, status } = await workplace.run('predict', 'churn.mur', 'new.csv', '--csv');
+    const { stdout, status } = await murmur('predict', 'churn.mur', 'new.csv', '--csv');
     const [header, first, blank, idOnly, last, ...rest] = rowsOf(stdout);
     expect([status, rest]).toEqual([0, []]);
     expect(header).toEqual(['customer_id', 'prediction', 'probability_=no', 'probability_yes']);
@@ -95,15 +97,15 @@ describe('predict --csv', () => {
     ['a JSON key', 'd.jsonl', '{"id":"x","age":8,"plan":"Pro"}\n{}\n', 'id,prediction\nx,-100\n,\n'],
   ])('identifies rows by %s, and writes numbers in their own units', async (_, name, content, expected) => {
     await workplace.write(name, content);
-    expect((await workplace.run('predict', 'price.mur', name, '--csv')).stdout).toBe(expected);
+    expect((await murmur('predict', 'price.mur', name, '--csv')).stdout).toBe(expected);
   });
 
   test('writes a column for each label and for each target', async () => {
     await workplace.write('new.npy', npy([2, 2], [12, 2, 8, -1]));
-    const labels = rowsOf((await workplace.run('predict', 'labels.mur', 'new.npy', '--csv')).stdout);
+    const labels = rowsOf((await murmur('predict', 'labels.mur', 'new.npy', '--csv')).stdout);
     expect(labels.map((row) => row[1])).toEqual(['prediction', 'a|b', '']);
     expect(labels[1]!.slice(2).map(Number)).toEqual([near(sigmoid(1)), near(sigmoid(2))]);
-    const { stdout } = await workplace.run('predict', 'pair.mur', 'new.npy', '--csv');
+    const { stdout } = await murmur('predict', 'pair.mur', 'new.npy', '--csv');
     expect(stdout).toBe('row,prediction_0,prediction_1\n1,100,200\n2,-100,-100\n');
   });
 
@@ -111,11 +113,11 @@ describe('predict --csv', () => {
     await mkdir(workplace.path('images'));
     await workplace.write('images/-broken.png', 'not an image');
     const header = 'prediction,probability_dark,probability_light';
-    expect((await workplace.run('predict', 'pixels.mur', 'images', '--csv')).stdout).toBe(
+    expect((await murmur('predict', 'pixels.mur', 'images', '--csv')).stdout).toBe(
       `file,${header}\n"'-broken.png",,,\n`,
     );
     await workplace.write('pixels.csv', 'ImageId,p0,p1,p2,p3\n5,255,255,255,255\n,,,,\n7,255,255,255,0\n');
-    const rows = rowsOf((await workplace.run('predict', 'pixels.mur', 'pixels.csv', '--csv')).stdout);
+    const rows = rowsOf((await murmur('predict', 'pixels.mur', 'pixels.csv', '--csv')).stdout);
     expect(rows.map((row) => row.slice(0, 2).join())).toEqual(['ImageId,prediction', '5,light', ',', '7,light']);
   });
 
@@ -125,7 +127,7 @@ describe('predict --csv', () => {
     await workplace.write('black.png', image(0));
     const rows = [{ file_name: 'white.png', label: 'light' }, { file_name: 'gone.png' }, { file_name: 'black.png' }];
     await workplace.write('metadata.jsonl', rows.map((row) => JSON.stringify(row)).join('\n'));
-    const { stdout, stderr } = await workplace.run('predict', 'pixels.mur', 'metadata.jsonl', '--csv');
+    const { stdout, stderr } = await murmur('predict', 'pixels.mur', 'metadata.jsonl', '--csv');
     expect(rowsOf(stdout).map((row) => row.slice(0, 2).join())).toEqual([
       'file_name,prediction',
       'white.png,light',
@@ -133,7 +135,7 @@ describe('predict --csv', () => {
       'black.png,dark',
     ]);
     expect(stderr).toContain('accuracy 100.00 % on 1 sample\n');
-    const evaluation = await workplace.run('evaluate', 'pixels.mur', '--data', 'metadata.jsonl', '--json');
+    const evaluation = await murmur('evaluate', 'pixels.mur', '--data', 'metadata.jsonl', '--json');
     expect(JSON.parse(evaluation.stdout)).toMatchObject({ accuracy: 1, samples: 1 });
   });
 
@@ -152,17 +154,17 @@ describe('predict --csv', () => {
 describe('predict', () => {
   test('counts blank rows, and warns of values that do not fit with the column and a count', async () => {
     await workplace.write('odd.csv', 'age,plan\n10,Enterprise\n,\n45000,Pro\n45001,Pro\n');
-    const { stdout, stderr } = await workplace.run('predict', 'churn.mur', 'odd.csv');
+    const { stdout, stderr } = await murmur('predict', 'churn.mur', 'odd.csv');
     expect(stdout.match(/^\d+/gm)).toEqual(['1', '3', '4']);
     expect(stderr).toMatch(/^murmur: warning: odd.csv: .*age.*\b2 of 3\b/m);
     expect(stderr).toMatch(/^murmur: warning: odd.csv: .*plan.*\b1 of 3\b/m);
-    const { warnings } = JSON.parse((await workplace.run('predict', 'churn.mur', 'odd.csv', '--json')).stdout);
+    const { warnings } = JSON.parse((await murmur('predict', 'churn.mur', 'odd.csv', '--json')).stdout);
     expect(warnings).toHaveLength(2);
   });
 
   test('warns of array values that do not fit', async () => {
     await workplace.write('odd.npy', npy([2, 2], [900, 0, 10, Number.NaN]));
-    const { stderr } = await workplace.run('predict', 'pair.mur', 'odd.npy');
+    const { stderr } = await murmur('predict', 'pair.mur', 'odd.npy');
     expect(stderr).toMatch(
       /column 1: 1 of 2 values are more than 10 standard deviations.*\n.*column 2: 1 of 2 values are NaN/,
     );
@@ -171,7 +173,7 @@ describe('predict', () => {
 
 describe('evaluate', () => {
   const evaluate = (model: string, data: string, ...flags: string[]) =>
-    workplace.run('evaluate', model, '--data', data, ...flags);
+    murmur('evaluate', model, '--data', data, ...flags);
 
   test("scores a table with the model's own scaling, in the target's units", async () => {
     await workplace.write('prices.csv', 'age,plan,price\n12,Pro,130\n14,Pro,190\n16,Pro,\n');

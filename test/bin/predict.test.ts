@@ -13,6 +13,7 @@ import { transformer } from '../../trainer/models/transformer.ts';
 import { topologyOf } from '../../trainer/models/zoo.ts';
 import { writeImages } from '../support/image-folder.ts';
 import { trainedContainer } from '../support/trained-container.ts';
+import { murmurInProcess } from './in-process.ts';
 import { murmur } from './murmur.ts';
 
 let folder: string;
@@ -62,12 +63,14 @@ test('classifies each image in a folder, and scores against the folder names', a
   for (const line of lines.slice(0, 60))
     expect(line).toMatch(/^\d\/\d{5}\.png {2}\d {2}\d+\.\d\d %( {2}expected \d)?$/);
   expect(lines[61]).toMatch(/^accuracy [5-9]\d\.\d\d % on 60 samples$/);
-  const json = JSON.parse((await murmur(['predict', 'digits.mur', 'png/test', '--json'], folder)).stdout);
+  const json = JSON.parse((await murmurInProcess(['predict', 'digits.mur', 'png/test', '--json'], folder)).stdout);
   expect(json).toMatchObject({ scored: 60, notes: [] });
   const right = json.predictions.filter((each: { class: string; right: string }) => each.class === each.right);
   expect(json.accuracy).toBeCloseTo(right.length / 60);
   const [name] = await readdir(join(folder, 'png/test/7'));
-  const one = JSON.parse((await murmur(['predict', 'digits.mur', `png/test/7/${name}`, '--json'], folder)).stdout);
+  const one = JSON.parse(
+    (await murmurInProcess(['predict', 'digits.mur', `png/test/7/${name}`, '--json'], folder)).stdout,
+  );
   expect(one.predictions).toEqual([
     { name: `png/test/7/${name}`, class: expect.any(String), certainty: expect.any(Number) },
   ]);
@@ -75,7 +78,7 @@ test('classifies each image in a folder, and scores against the folder names', a
 
 test('predicts numbers for new rows in their original units', async () => {
   await write('new.csv', 'age;rooms;price\n8;12;800\n10;10;500\n');
-  const { stdout, stderr, status } = await murmur(['predict', 'price.mur', 'new.csv'], folder);
+  const { stdout, stderr, status } = await murmurInProcess(['predict', 'price.mur', 'new.csv'], folder);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
   expect(stdout).toBe(
     '1  price 750  expected 800\n2  price 550  expected 500\n\nloss 0.250, error 50.0 on 2 samples\n',
@@ -84,7 +87,7 @@ test('predicts numbers for new rows in their original units', async () => {
 
 test('predicts the next token of a text, and scores the text', async () => {
   await write('new.txt', 'a bad cab, decided\n');
-  const { stdout, stderr, status } = await murmur(['predict', 'text.mur', 'new.txt'], folder);
+  const { stdout, stderr, status } = await murmurInProcess(['predict', 'text.mur', 'new.txt'], folder);
   expect({ status, stderr }).toEqual({
     status: 0,
     stderr: 'murmur: skipped characters that are not in the model\'s vocabulary: ","\n',
@@ -95,7 +98,7 @@ test('predicts the next token of a text, and scores the text', async () => {
 });
 
 test('rejects data of another kind with one line that names the expected kind', async () => {
-  const { status, stderr } = await murmur(['predict', 'price.mur', 'png'], folder);
+  const { status, stderr } = await murmurInProcess(['predict', 'price.mur', 'png'], folder);
   expect(stderr).toBe(
     'murmur: png: content: this model cannot read a folder; pass a table (CSV, TSV, JSON Lines, Excel or Parquet) with the columns rooms, age\n',
   );

@@ -4,22 +4,24 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
+import { murmurInProcess } from './in-process.ts';
 
 /** Files written by that commit's own commands: a run, a peer's state folder and its manifest. */
 const released = fileURLToPath(new URL('../released/7f0b7f7', import.meta.url));
 const sample = (name: string) => join(released, name);
 const workplace = new Workplace();
+const murmur = (...args: string[]) => murmurInProcess(args, workplace.folder);
 
 describe('files written by release 7f0b7f7', () => {
   test('a model file has the same score as before', async () => {
-    const { stdout, status } = await workplace.run('evaluate', sample('0.mur'), '--data', 'digits', '--json');
+    const { stdout, status } = await murmur('evaluate', sample('0.mur'), '--data', 'digits', '--json');
     expect(status).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({ accuracy: 0.3555, samples: 4000 });
   });
 
   test('the events of a run produce the same report', async () => {
     const run = ['--run', sample('manifest.json'), '--json'];
-    const { stdout, status } = await workplace.run('report', sample('events.jsonl'), ...run);
+    const { stdout, status } = await murmur('report', sample('events.jsonl'), ...run);
     expect(status).toBe(0);
     const summary = JSON.parse(stdout) as Summary;
     expect(summary).toMatchObject({ scenario: 'tiny', converged: true, samplesToTarget: 5760, vectorsEqual: true });
@@ -42,7 +44,7 @@ test('a model file of version 3 describes how to read new rows', async () => {
   const [file, rows] = ['table.mur', 'new.csv'].map((name) =>
     fileURLToPath(new URL(`../released/mur-version-3/${name}`, import.meta.url)),
   );
-  const { stdout, status } = await workplace.run('predict', file!, rows!, '--json');
+  const { stdout, status } = await murmur('predict', file!, rows!, '--json');
   expect(status).toBe(0);
   const { predictions, accuracy } = JSON.parse(stdout);
   expect(predictions.map((each: { class: string }) => each.class)).toEqual([
@@ -60,6 +62,6 @@ test.each([
   ['coded by the scales of rows and columns', 'mur-scales', 0.932],
 ])('a model file %s has the same score as before', async (_form, folder, accuracy) => {
   const file = fileURLToPath(new URL(`../released/${folder}/0.mur`, import.meta.url));
-  const { stdout } = await workplace.run('evaluate', file, '--data', 'digits', '--json');
+  const { stdout } = await murmur('evaluate', file, '--data', 'digits', '--json');
   expect(JSON.parse(stdout)).toMatchObject({ accuracy, samples: 4000 });
 });
