@@ -45,7 +45,7 @@ test('a repeated signal stops the process immediately only if it comes at least 
   clearInterval(again);
 });
 
-test.each(['SIGHUP', 'SIGUSR1'] as const)('%s never cuts short a shutdown in progress', async (signal) => {
+test.each(['SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const)('%s never cuts short a shutdown in progress', async (signal) => {
   const { child, says, staysAlive } = await dawdler();
   child.kill(signal);
   expect(await says()).toBe('ending');

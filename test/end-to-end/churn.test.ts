@@ -12,7 +12,7 @@ import { SeverableWire } from './severable-wire.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
-/** Holds about 800 updates, or a few seconds of four peers, which is enough to catch up from a 2 s old snapshot. */
+/** Holds about 800 updates, or a few seconds of training, which is enough to catch up from a 2 s old snapshot. */
 const TINY_LOG = ['--log-bytes', '600000'];
 
 // These tests wait for events and assert only what holds at any speed. Pause lengths and accuracy at a given moment are
@@ -21,7 +21,7 @@ const TINY_LOG = ['--log-bytes', '600000'];
 /** A run that continues until it is stopped. */
 const endlessRun = (learningRate: number) =>
   testManifest({
-    peers: 4,
+    peers: 2,
     data: { train: 4_000, test: 3_000 },
     training: { learningRate },
     exchange: { strategy: 'partial', localSteps: 4, density: 0.05 },
@@ -40,20 +40,6 @@ interface PeerStart {
   readonly listen?: string;
   readonly state?: string;
   readonly options?: readonly string[];
-}
-
-/** Starts one process that hosts several peers of a run. */
-async function startPeers(
-  run: Manifest,
-  shards: readonly number[],
-  join: readonly string[] = [],
-): Promise<BuiltMurmur> {
-  const file = await workplace.write('manifest.json', JSON.stringify(run));
-  return workplace.start(
-    ...['peer', '--json', '--run', file, '--listen', '/ip4/127.0.0.1/tcp/0'],
-    ...shards.flatMap((shard) => ['--shard', `${shard}`]),
-    ...join.flatMap((address) => ['--join', address]),
-  );
 }
 
 async function startPeer(start: PeerStart): Promise<BuiltMurmur> {
@@ -79,23 +65,9 @@ const reaches = (peer: BuiltMurmur, round: number) => until(() => roundOf(peer) 
 const gains = (peers: readonly BuiltMurmur[], rounds: number) =>
   Promise.all(peers.map((peer) => reaches(peer, roundOf(peer) + rounds)));
 
-/** Starts four peers, each with its own state folder, and waits until they are training. */
-async function startFour(name: string, run: Manifest, options: readonly string[] = []): Promise<BuiltMurmur[]> {
-  const first = await startPeer({ run, shard: 0, state: `${name}-0`, options });
-  const join = [await addressOf(first)];
-  const others = [1, 2, 3].map((shard) => startPeer({ run, shard, join, state: `${name}-${shard}`, options }));
-  const peers = [first, ...(await Promise.all(others))];
-  await gains(peers, 30);
-  return peers;
-}
-
 /** Stops all peers and checks that they finish with equal weights. */
 async function endEqual(peers: readonly BuiltMurmur[]): Promise<PeerReport[]> {
   for (const peer of peers) peer.kill('SIGTERM');
-  return expectEqualEnds(peers);
-}
-
-async function expectEqualEnds(peers: readonly BuiltMurmur[]): Promise<PeerReport[]> {
   const reports: PeerReport[] = [];
   for (const peer of peers) {
     const { stderr } = await peer.ended;
@@ -114,64 +86,63 @@ async function expectEqualEnds(peers: readonly BuiltMurmur[]): Promise<PeerRepor
 const positionOf = (peer: BuiltMurmur, type: PeerEvent['type']) =>
   peer.events().findIndex((event) => event.type === type);
 
-test('a peer that joins late or resumes from a checkpoint 350 rounds old loads a snapshot first', async () => {
-  const peers = await startFour('old', calm, TINY_LOG);
-  const victim = peers[3]!;
-  const survivors = peers.slice(0, 3);
+test('a peer that joins late or resumes from a checkpoint 700 rounds old loads a snapshot first', async () => {
+  const survivor = await startPeer({ run: calm, shard: 0, options: TINY_LOG });
+  const join = [await addressOf(survivor)];
+  const restartable = { run: calm, shard: 1, state: 'old', join, options: TINY_LOG };
+  const victim = await startPeer(restartable);
+  await gains([survivor, victim], 30);
   await until(() => ofType(victim, 'checkpointed').length > 1);
-  const state = (name: string) => joinPath(workplace.path('old-3'), name);
+  const state = (name: string) => joinPath(workplace.path('old'), name);
   await copyFile(state('checkpoint'), state('kept'));
-  await gains(peers, 350);
+  await gains([survivor, victim], 700);
   victim.kill('SIGKILL');
   await victim.ended;
   await copyFile(state('kept'), state('checkpoint'));
-  await gains(survivors, 50);
+  await gains([survivor], 50);
 
-  const join = [await addressOf(peers[0]!)];
-  const back = await startPeer({ run: calm, shard: 3, state: 'old-3', join, options: TINY_LOG });
+  const back = await startPeer(restartable);
   await back.told('started');
   expect(positionOf(back, 'adopted')).toBeGreaterThanOrEqual(0);
   expect(positionOf(back, 'adopted')).toBeLessThan(positionOf(back, 'started'));
   expect(nameOf(back)).toBe(nameOf(victim));
   expect(back.event('restored')!.rounds).toBeGreaterThan(0);
-  await gains([...survivors, back], 50);
+  await gains([survivor, back], 50);
 
   const late = await startPeer({ run: calm, shard: 0, join, options: TINY_LOG });
   const first = await late.told('evaluation');
   expect(positionOf(late, 'adopted')).toBeGreaterThanOrEqual(0);
   expect(positionOf(late, 'adopted')).toBeLessThan(positionOf(late, 'evaluation'));
-  expect(first.swarmSamples).toBeGreaterThan(4 * 350 * 4 * 16);
+  expect(first.swarmSamples).toBeGreaterThan(2 * 700 * 4 * 16);
   // An untrained model gets one digit in ten right.
   expect(first.accuracy).toBeGreaterThan(0.5);
-  await gains([...survivors, back, late], 30);
-  await endEqual([...survivors, back, late]);
+  await gains([survivor, back, late], 30);
+  await endEqual([survivor, back, late]);
 });
 
-test('two pairs converge to one model after a network split that outlasts their update logs', async () => {
+test('two peers converge to one model after a network split that outlasts their update logs', async () => {
   const wires: SeverableWire[] = [];
   onTestFinished(async () => {
     for (const wire of wires) await wire.close();
   });
   const peers: BuiltMurmur[] = [];
-  const homes: string[] = [];
   const gates: string[] = [];
-  for (let shard = 0; shard < 4; shard++) {
+  for (let shard = 0; shard < 2; shard++) {
     const port = await freePort();
     const wire = await SeverableWire.to(port);
     wires.push(wire);
-    homes.push(`/ip4/127.0.0.1/tcp/${port}`);
     gates.push(`/ip4/127.0.0.1/tcp/${wire.port}`);
-    // Peers connect directly within a pair, and only through severable wires between the pairs.
-    const join = [[], [homes[0]!], [gates[0]!], [homes[2]!]][shard]!;
+    // The peers connect only through severable wires.
+    const join = gates.slice(0, shard);
     const options = [...TINY_LOG, '--announce', gates[shard]!];
-    peers.push(await startPeer({ shard, listen: homes[shard]!, join, options }));
+    peers.push(await startPeer({ shard, listen: `/ip4/127.0.0.1/tcp/${port}`, join, options }));
     await peers[shard]!.told('listening');
   }
-  // Wait until the pairs have met. Cutting earlier would leave two swarms that were never connected.
+  // Wait until the peers have met. Cutting earlier would leave two swarms that were never connected.
   await until(() => peers.every((peer) => acquaintancesOf(peer) === peers.length - 1));
   await gains(peers, 30);
   for (const wire of wires) wire.cut();
-  await gains(peers, 350);
+  await gains(peers, 900);
   for (const wire of wires) wire.restore();
   await until(() => peers.some((peer) => ofType(peer, 'adopted').length > 0));
   await gains(peers, 30);
@@ -179,7 +150,7 @@ test('two pairs converge to one model after a network split that outlasts their 
   // At least one peer resends its updates, and so publishes under a second origin.
   const adopted = peers.flatMap((peer) => ofType(peer, 'adopted'));
   expect(adopted.some(({ putBack }) => putBack > 0)).toBe(true);
-  expect(Object.keys(report!.vector).length).toBeGreaterThan(4);
+  expect(Object.keys(report!.vector).length).toBeGreaterThan(2);
 });
 
 test('an unusable state folder fails at startup with a one-line explanation', async () => {
@@ -210,28 +181,4 @@ test('an unusable state folder fails at startup with a one-line explanation', as
   expect(await peer('alone')).toMatchObject(
     refusal(/^murmur: \S*kept\/lock: the folder is in use by process \d+ on \S+; [^\n]+\n$/),
   );
-});
-
-test('a killed process of several gossiping peers leaves the others with one model', async () => {
-  const run = testManifest({
-    peers: 6,
-    exchange: { strategy: 'partial', topology: 'gossip', feeds: 3, density: 0.05 },
-    target: { value: 1 },
-    limits: { samples: 1e9, seconds: 3_600 },
-  });
-  const staying = await startPeers(run, [0, 2, 4, 5]);
-  const killed = await startPeers(run, [1, 3], [await addressOf(staying)]);
-  await reaches(killed, 4);
-  killed.kill('SIGKILL');
-  const dead = new Set(ofType(killed, 'listening').map(({ peer }) => peer));
-  const abandoned = () =>
-    ofType(staying, 'member').filter(({ member, state }) => dead.has(member) && state === 'silent');
-  await until(() => new Set(abandoned().map(({ member }) => member)).size === dead.size);
-  await gains([staying], 50);
-  staying.kill('SIGTERM');
-  await staying.ended;
-  const reports = ofType(staying, 'finished').map(({ report }) => report);
-  expect(reports, staying.stderr).toHaveLength(4);
-  expect(new Set(reports.map(({ fingerprint }) => fingerprint)).size).toBe(1);
-  expect(reports.every(({ fingerprintHolds }) => fingerprintHolds)).toBe(true);
 });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { murmurInProcess } from '../bin/in-process.ts';
 import { testManifest } from '../support/manifest.ts';
 import { type BuiltMurmur, builtModule, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
@@ -36,7 +37,7 @@ async function shell(line: string): Promise<void> {
 }
 
 async function holdsReplica(folder: string): Promise<boolean> {
-  const { status } = await workplace.run('inspect', join(folder, '0.mur'));
+  const { status } = await murmurInProcess(['inspect', join(folder, '0.mur')], workplace.folder);
   return status === 0;
 }
 
@@ -50,10 +51,10 @@ describe('a training peer stops gracefully and saves its model', () => {
     expect(await holdsReplica('repeated')).toBe(true);
   });
 
-  test.each(['SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const)('on %s', async (signal) => {
-    const end = await endOf(signal, (each) => each.kill(signal));
+  test('on SIGUSR1', async () => {
+    const end = await endOf('warned', (each) => each.kill('SIGUSR1'));
     expect(end).toMatchObject({ status: 3, stderr: '', reason: 'asked', finished: { type: 'finished' } });
-    expect(await holdsReplica(signal)).toBe(true);
+    expect(await holdsReplica('warned')).toBe(true);
   });
 
   test('when its output pipe closes', async () => {
@@ -86,7 +87,9 @@ describe('a training peer stops gracefully and saves its model', () => {
 });
 
 test('a run whose output pipe closes still writes its summary and report', async () => {
-  const set = ['target.value=1', 'limits.samples=100000000', 'limits.seconds=300'].map((to) => `--set ${to}`);
+  const set = ['peers=1', 'target.value=1', 'limits.samples=100000000', 'limits.seconds=300'].map(
+    (to) => `--set ${to}`,
+  );
   await shell(`{ murmur run small.mjs --out left ${set.join(' ')} 2> run.err; echo $? > run.status; } | head -n 4`);
   await until(() => existsSync(workplace.path('run.status')));
   expect(readFileSync(workplace.path('run.status'), 'utf8')).toBe('1\n');

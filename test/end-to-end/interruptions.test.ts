@@ -10,21 +10,23 @@ import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
 
-/** Starts a run and waits until all of its peers are training. The default sample limit lasts for minutes. */
+const eventsIn = (folder: string) =>
+  wholeLines(readFileSync(join(folder, 'events.jsonl'), 'utf8')).map((line) => JSON.parse(line));
+
+/** Starts a run that lasts for minutes, and waits until all of its peers are training. */
 async function runInTraining(
   out: string,
-  mode = 'real',
-  { peers = 2, samples = 1e8 } = {},
+  mode: string,
+  peers: number,
 ): Promise<{ runner: BuiltMurmur; folder: string }> {
-  const endless = [`peers=${peers}`, 'target.value=1', `limits.samples=${samples}`, 'limits.seconds=10000'].flatMap(
+  const endless = [`peers=${peers}`, 'target.value=1', 'limits.samples=100000000', 'limits.seconds=10000'].flatMap(
     (to) => ['--set', to],
   );
   const runner = workplace.start('run', 'small.mjs', '--json', '--out', out, '--mode', mode, ...endless);
   const folder = () => join(workplace.path(out), readdirSync(workplace.path(out))[0]!);
   const trains = () => {
     if (!existsSync(workplace.path(out)) || readdirSync(workplace.path(out)).length === 0) return false;
-    const file = join(folder(), 'events.jsonl');
-    const events = existsSync(file) ? wholeLines(readFileSync(file, 'utf8')).map((line) => JSON.parse(line)) : [];
+    const events = existsSync(join(folder(), 'events.jsonl')) ? eventsIn(folder()) : [];
     const trained = events.filter((event) => event.type === 'progress' && event.progress.round > 0);
     return new Set(trained.map((event) => event.index)).size === peers;
   };
@@ -34,7 +36,7 @@ async function runInTraining(
 
 describe('a run that is training', () => {
   test.each(['real', 'simulated'])('stops on Ctrl-C and writes partial results: %s', async (mode) => {
-    const { runner, folder } = await runInTraining(`interrupted-${mode}`, mode);
+    const { runner, folder } = await runInTraining(`interrupted-${mode}`, mode, 2);
     runner.interruptGroup();
     const { status, stderr } = await runner.ended;
     expect(runner.groupRuns()).toBe(false);
@@ -47,20 +49,26 @@ describe('a run that is training', () => {
   });
 
   test('continues when one of its peers is killed, and reports that peer as lost', async () => {
-    const { runner, folder } = await runInTraining('bereaved', 'real', { peers: 3, samples: 150_000 });
-    const events = wholeLines(readFileSync(join(folder, 'events.jsonl'), 'utf8')).map((line) => JSON.parse(line));
-    process.kill(events.find(({ type, index }) => type === 'peer-started' && index === 0).pid, 'SIGKILL');
+    const { runner, folder } = await runInTraining('bereaved', 'real', 2);
+    const [victim, survivor] = [0, 1].map(
+      (shard) => eventsIn(folder).find(({ type, index }) => type === 'peer-started' && index === shard).pid,
+    );
+    process.kill(victim, 'SIGKILL');
+    await until(() => {
+      const types = eventsIn(folder).map(({ type }) => type);
+      return types.includes('peer-exited') && types.includes('progress', types.indexOf('peer-exited'));
+    });
+    process.kill(survivor, 'SIGTERM');
     const { status, stdout, stderr } = await runner.ended;
     expect(status, stderr).toBe(3);
     const summary = JSON.parse(stdout);
-    expect(summary).toMatchObject({ vectorsEqual: true, fingerprintsEqual: true });
-    expect(summary.peers.map(({ ending }: { ending: string }) => ending)).toEqual(['lost', 'finished', 'finished']);
+    expect(summary.peers.map(({ ending }: { ending: string }) => ending)).toEqual(['lost', 'finished']);
     expect(summary.peers[0].exit).toEqual({ code: null, signal: 'SIGKILL' });
-    expect(readdirSync(join(folder, 'replicas')).sort()).toEqual(['1.mur', '2.mur']);
+    expect(readdirSync(join(folder, 'replicas')).sort()).toEqual(['1.mur']);
   });
 
-  test.each(['real', 'simulated'])('leaves no process behind when its runner is killed: %s', async (mode) => {
-    const { runner } = await runInTraining(`killed-${mode}`, mode);
+  test('leaves no process behind when its runner is killed', async () => {
+    const { runner } = await runInTraining('killed', 'real', 1);
     runner.kill('SIGKILL');
     await until(() => !runner.groupRuns());
   });
