@@ -28,9 +28,14 @@ describe.each([
     return `${stdout}`.split('\n').at(-2)!;
   }
 
-  test('is reused, and does no harm if it is corrupt, stale or cannot be written', async () => {
+  test('replaces that of old builds, is reused, and does no harm if it is corrupt, stale or unwritable', async () => {
+    const old = join(cacheFolder(), 'old');
+    await mkdir(cacheFolder(), { recursive: true });
+    await writeFile(old, '');
+    await utimes(old, 0, 0);
     const expected = run();
     const [files, saved] = [await cacheFiles(), await contents()];
+    expect(files).not.toContain(old);
     expect(files.length).toBeGreaterThan(5);
     expect(run()).toBe(expected);
     expect(await contents()).toEqual(saved);
@@ -48,14 +53,5 @@ describe.each([
     await rm(cacheFolder(), { recursive: true });
     await writeFile(cacheFolder(), '');
     expect(run()).toBe(expected);
-  });
-
-  test('deletes the files of old builds', async () => {
-    const old = join(cacheFolder(), 'old');
-    await mkdir(cacheFolder(), { recursive: true });
-    await writeFile(old, '');
-    await utimes(old, 0, 0);
-    run();
-    expect(await cacheFiles()).not.toContain(old);
   });
 });

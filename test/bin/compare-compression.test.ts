@@ -7,7 +7,8 @@ const workplace = new Workplace();
 
 test('compares compression methods in one table', async () => {
   const brief = ['data.kind=digits', 'data.train=1000', 'data.test=100', 'peers=1', 'limits.samples=1500'];
-  const command = ['compare-compression', 'lenet-300-100', '--methods', 'ternary,hashed,rice,huffman', '--json'];
+  const names = 'ternary,hashed,ternary+rice,ternary+huffman';
+  const command = ['compare-compression', 'lenet-300-100', '--methods', names, '--json'];
   const compare = () => workplace.run(...command, ...brief.flatMap((field) => ['--set', field]));
   const { stdout, stderr, status } = await compare();
   expect(status, stderr).toBe(0);
@@ -26,7 +27,7 @@ test('compares compression methods in one table', async () => {
   expect(hashed.multiplyAdds).toBeGreaterThan(0.95 * 265_200);
   expect(hashed.bytes * hashed.ratio).toBeCloseTo(4 * 266_610, 0);
   // These are two encodings of the same model.
-  expect(huffman).toEqual({ ...rice, name: 'huffman', bytes: expect.any(Number), ratio: expect.any(Number) });
+  expect(huffman).toEqual({ ...rice, name: 'ternary+huffman', bytes: expect.any(Number), ratio: expect.any(Number) });
   expect(huffman.bytes).not.toBe(rice.bytes);
   expect(huffman.bytes * huffman.ratio).toBeCloseTo(4 * 266_610, 0);
 

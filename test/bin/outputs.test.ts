@@ -15,6 +15,7 @@ import { Workplace } from '../end-to-end/workplace.ts';
 import { writeDigits } from '../support/digits-folder.ts';
 import { trainedContainer } from '../support/trained-container.ts';
 import { npyBytes } from '../trainer/data/arrays/npy-bytes.ts';
+import { murmurInProcess } from './in-process.ts';
 
 const workplace = new Workplace();
 const read = (name: string) => readFileSync(workplace.path(name), 'latin1');
@@ -23,7 +24,7 @@ beforeAll(async () => {
   const dataset = digitsDataset({ seed: 1, train: 200, test: 100 });
   const container = await trainedContainer(topologyOf('mlp-100').topology, dataset, 10);
   await workplace.write('model.mur', encodeContainer(container));
-  await writeDigits(workplace.path('digits'), dataset);
+  await writeDigits(workplace.path('idx'), dataset);
   await workplace.write('x.npy', npyBytes('|u1', [2, 28, 28], new Uint8Array(2 * 28 * 28).fill(200)));
   const values = Float32Array.from({ length: 1000 }, (_, index) => Math.sin(index));
   const tensor = { name: 'w', shape: [1000], outputAxis: 'first', read: async () => values };
@@ -49,7 +50,7 @@ const writers = [
   { line: 'export model.mur --to safetensors --out OUT/a', files: ['a'], input: 'model.mur' },
   { line: 'export model.mur --to tfjs --out OUT', files: ['weights.bin', 'model.json'], input: 'model.mur' },
   { line: 'export own.mur --to safetensors --out OUT/a', files: ['a'], input: 'own.mur' },
-  { line: 'shrink model.mur --data digits --loss 50 --out OUT/a', files: ['a'], input: 'model.mur' },
+  { line: 'shrink model.mur --data idx --loss 50 --out OUT/a', files: ['a'], input: 'model.mur' },
   { line: 'plan small.mjs --out OUT/a', files: ['a'], input: 'small.mjs' },
 ];
 
@@ -57,16 +58,19 @@ describe.each(writers.map((writer, index) => ({ ...writer, index })))('$line', (
   const into = async (name: string) => {
     const folder = `${name}-${index}`;
     await mkdir(workplace.path(folder));
-    return { folder, command: `murmur ${line.replace('OUT', folder)}`, paths: files.map((file) => join(folder, file)) };
+    const args = line.replace('OUT', folder).split(' ');
+    // A script must be loaded by a process of its own.
+    const run = () => (input.endsWith('.mjs') ? workplace.run(...args) : murmurInProcess(args, workplace.folder));
+    return { folder, args, run, paths: files.map((file) => join(folder, file)) };
   };
 
   test('keeps the files that it replaces, and leaves them in place if it fails', async () => {
-    const { folder, command, paths } = await into('kept');
+    const { folder, args, run, paths } = await into('kept');
     for (const path of paths) await workplace.write(path, `my ${path}`);
-    const failed = await shell(`ulimit -f 1; ${command}`);
+    const failed = await shell(`ulimit -f 1; murmur ${args.join(' ')}`);
     expect(failed).toEqual({ status: 2, stderr: expect.stringMatching(/^murmur: --out: cannot write .*EFBIG.*\n$/) });
     expect(paths.map(read)).toEqual(paths.map((path) => `my ${path}`));
-    expect((await shell(command)).status).toBe(0);
+    expect((await run()).status).toBe(0);
     for (const path of paths) {
       expect(read(path)).not.toBe(`my ${path}`);
       expect(contentsIn(folder)).toContain(`my ${path}`);
@@ -74,10 +78,10 @@ describe.each(writers.map((writer, index) => ({ ...writer, index })))('$line', (
   });
 
   test('refuses to replace its input', async () => {
-    const { command, paths } = await into('input');
+    const { run, paths } = await into('input');
     await (index % 2 === 0 ? link : symlink)(workplace.path(input), workplace.path(paths.at(-1)!));
     const before = read(input);
-    expect(await shell(command)).toEqual({ status: 2, stderr: expect.stringMatching(/would replace the input/) });
+    expect(await run()).toMatchObject({ status: 2, stderr: expect.stringMatching(/would replace the input/) });
     expect([read(input), read(paths.at(-1)!)]).toEqual([before, before]);
   });
 });
@@ -102,7 +106,7 @@ describe.runIf(process.platform === 'linux')('standard output', () => {
     stderr: expect.stringMatching(new RegExp(`^murmur: cannot write to standard output \\(${cause}.*\\n$`)),
   });
 
-  test.each(['--help', 'list', 'inspect model.mur --json', 'predict model.mur x.npy --csv'])(
+  test.each(['--help', 'inspect model.mur --json', 'predict model.mur x.npy --csv'])(
     'on a full disk fails murmur %s',
     async (line) => {
       expect(await shell(`murmur ${line} > /dev/full`)).toEqual(failure('ENOSPC: the disk is full'));

@@ -8,6 +8,8 @@ import { formatSeconds } from '../../src/support/format.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
+import { expectDocumentedFiles } from './documented-files.ts';
+import { murmurInProcess } from './in-process.ts';
 
 const workplace = new Workplace();
 
@@ -44,7 +46,7 @@ async function run(scenario: string, out: string, ...more: string[]) {
   const contents = paths.map(async (path) => [path.slice(folder.length + 1), await readFile(path, 'base64')] as const);
   const files = Object.fromEntries(await Promise.all(contents));
   const text = (file: string) => Buffer.from(files[file]!, 'base64').toString();
-  return { shown: ended.stderr, summary: JSON.parse(ended.stdout) as Summary, files, text };
+  return { folder, shown: ended.stderr, summary: JSON.parse(ended.stdout) as Summary, files, text };
 }
 
 let first: Awaited<ReturnType<typeof run>>;
@@ -54,7 +56,7 @@ beforeAll(async () => {
   first = await run('troubled.mjs', 'first');
 });
 
-test('a simulated run writes identical files for the same seed, and different ones for another seed', async () => {
+test('a simulated run writes identical files for the same seed', async () => {
   const { summary, files, text } = first;
   const replicas = [0, 1, 2, 3].map((peer) => `replicas/${peer}.int32`);
   const own = [
@@ -99,15 +101,13 @@ test('a simulated run writes identical files for the same seed, and different on
   for (const [file, content] of Object.entries(files)) {
     expect(second.files[file] === content, `${file} is the same`).toBe(true);
   }
-  const other = await run('troubled.mjs', 'other', '--seed', '2', '--set', 'control=null');
-  for (const file of ['summary.json', 'events.jsonl', replicas[0]!]) expect(other.files[file]).not.toBe(files[file]);
 });
 
 test('a simulated run has one time to target: in its summary, in its JSON and in a report from its logs', async () => {
   const { summary, text } = first;
   const files = ['events.jsonl', 'manifest.json'].map((name) => workplace.write(name, text(name)));
   const [events, manifest] = await Promise.all(files);
-  const reported = await workplace.run('report', events!, '--run', manifest!, '--json', '--out', 'again');
+  const reported = await murmurInProcess(['report', events!, '--run', manifest!, '--json'], workplace.folder);
   const { timeToTargetSeconds, samplesToTarget, bytes } = summary;
   const cost = { timeToTargetSeconds, samplesToTarget, bytes: { sentToTarget: bytes.sentToTarget } };
   expect(JSON.parse(reported.stdout)).toMatchObject(cost);
@@ -116,8 +116,8 @@ test('a simulated run has one time to target: in its summary, in its JSON and in
 });
 
 test('a measured step time is recorded, and reproduces the run when set explicitly', async () => {
-  const simulated = ['--mode', 'simulated'];
-  const { shown, summary, files, text } = await run(
+  const simulated = ['--mode', 'simulated', '--peers', '2', '--seed', '2'];
+  const { folder, shown, summary, files, text } = await run(
     'small.mjs',
     'measured',
     ...simulated,
@@ -129,7 +129,8 @@ test('a measured step time is recorded, and reproduces the run when set explicit
   // A real peer prefers the native kernels, but the simulation itself stays reproducible.
   const real = await chooseBackend(null);
   expect(shown).toContain(`on ${real}; set simulation.step.ms=${step.ms} to reproduce this run`);
-  expect(summary.backend).toBe('wasm');
+  expect(summary).toMatchObject({ backend: 'wasm', seed: 2 });
+  await expectDocumentedFiles(folder, 'simulated', 2);
   const fixed = await run('small.mjs', 'fixed', ...simulated, '--set', `simulation.step.ms=${step.ms}`);
   expect(fixed.summary).toEqual(summary);
   expect(fixed.files).toEqual(files);

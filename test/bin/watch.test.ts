@@ -52,12 +52,12 @@ test('a browser shows a peer while it trains, and its last state after it exits'
   expect(await watch.ended).toMatchObject({ status: 0, stderr: '' });
 });
 
-test('shows the newest run, including which peers received updates from which', { tags: 'root' }, async ({ skip }) => {
-  skip(!hasChromium, 'chromium is not installed');
+test('shows the newest run, including which peers received updates from which', async () => {
   await workplace.run('run', 'small.mjs', '--mode', 'simulated');
-  const watch = workplace.start('watch', '--port', '0');
-  const page = await seenAt(await pageOf(watch));
-  expect(page).toContain('has reached its target');
+  const url = await pageOf(workplace.start('watch', '--port', '0'));
+  const content = async () => (await fetch(contentOf(url))).text();
+  await until(async () => (await content()).includes('has reached its target'));
+  const page = await content();
   const heard = cellsOf(page.slice(page.indexOf('Update delivery')));
   expect(heard.filter((text) => /^(9\d|100)\.\d\d %$/.test(text!))).toHaveLength(6);
 });

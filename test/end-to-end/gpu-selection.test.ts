@@ -48,6 +48,6 @@ test('an unsupported GPU is named before the download, and a run warns that it u
   expect(setup.stderr).toMatch(/RTX 5090 has compute capability 12.0.*murmur setup webgpu/s);
   expect(existsSync(workplace.path('none'))).toBe(false);
 
-  const { stdout, stderr } = await workplace.run('run', 'small.mjs', '--peers', '2', '--set', 'control=null');
+  const { stdout, stderr } = await workplace.run('run', 'small.mjs', '--peers', '1', '--set', 'control=null');
   expect(stdout + stderr).toMatch(/training on the CPU, because NVIDIA GeForce RTX 5090.*murmur setup webgpu/);
 });

@@ -7,14 +7,21 @@ import { createLibp2pNetwork } from '../../protocols/transports/libp2p/network.t
 import { readInvitation } from '../../runner/keys/invitation.ts';
 import { readRunKey } from '../../runner/keys/run-key.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
+import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
+import { encodeContainer } from '../../trainer/formats/mur/encode-container.ts';
+import { modelSpecOf } from '../../trainer/models/model-spec.ts';
+import { murmurInProcess } from '../bin/in-process.ts';
+import { testManifest } from '../support/manifest.ts';
+import { trainedContainer } from '../support/trained-container.ts';
 import { builtModule, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
+const murmur = (...args: string[]) => murmurInProcess(args, workplace.folder);
 const LOOPBACK = ['--listen', '127.0.0.1:0', '--json', '--threads', '1'];
 
 async function startRelay(): Promise<string> {
-  await workplace.run('key', 'swarm.key');
+  await murmur('key', 'swarm.key');
   const relay = workplace.start('relay', '--listen', '127.0.0.1:0', '--key', 'swarm.key');
   await until(() => relay.stdout.includes('listening'));
   return `127.0.0.1:${/tcp\/(\d+)/.exec(relay.stdout)![1]}`;
@@ -23,16 +30,20 @@ async function startRelay(): Promise<string> {
 test('an invited peer fetches the manifest and the initial weights, and an outdated invitation is refused', {
   tags: 'slow',
 }, async () => {
-  await workplace.run('plan', 'small.mjs', '--peers', '1', '--out', 'alone.json');
-  await workplace.run('peer', '--run', 'alone.json', '--models', 'pretrained', ...LOOPBACK);
+  await workplace.write('alone.json', JSON.stringify(testManifest({ peers: 1 })));
+  const dense = (units: number, config: object) => ({ class_name: 'Dense', config: { units, ...config } });
+  const layers = [dense(24, { activation: 'relu', batch_input_shape: [null, 784] }), dense(10, {})];
+  const { topology } = modelSpecOf({ class_name: 'Sequential', config: { layers } });
+  const pretrained = await trainedContainer(topology, digitsDataset({ seed: 1, train: 1500, test: 1 }), 300);
+  await workplace.write('pretrained.mur', encodeContainer(pretrained));
   const flags = ['--key', 'swarm.key', '--relay', await startRelay()];
-  await workplace.run('plan', 'small.mjs', '--set', 'start=pretrained/0.mur');
+  await workplace.run('plan', 'small.mjs', '--set', 'start=pretrained.mur');
   const first = workplace.start('peer', '--run', 'manifest.json', '--models', 'out', ...flags, ...LOOPBACK);
-  const { stdout: invitation } = await workplace.run('invite', 'manifest.json', ...flags);
+  const { stdout: invitation } = await murmur('invite', 'manifest.json', ...flags);
   await workplace.write('invitation.txt', invitation);
   const second = workplace.start('join', 'invitation.txt', '--models', 'out', ...LOOPBACK);
 
-  const outdated = await workplace.run('join', (await workplace.run('invite', 'alone.json', ...flags)).stdout);
+  const outdated = await workplace.run('join', (await murmur('invite', 'alone.json', ...flags)).stdout);
   expect(outdated).toMatchObject({ status: 2, stderr: expect.stringContaining('ask for a new invitation') });
 
   await second.told('member');
@@ -49,17 +60,17 @@ test('an invited peer fetches the manifest and the initial weights, and an outda
 });
 
 test('an invitation has a key of its own, and its file is private', async () => {
-  const refused = await workplace.run('invite', '--join', '127.0.0.1:9');
+  const refused = await murmur('invite', '--join', '127.0.0.1:9');
   expect(refused).toMatchObject({ status: 2, stdout: '', stderr: expect.stringContaining('murmur key swarm.key') });
-  await workplace.run('key', 'swarm.key');
+  await murmur('key', 'swarm.key');
   const line = 'umask 022; "$0" "$1" invite --key swarm.key --join 127.0.0.1:9 > private.txt';
   execFileSync('sh', ['-c', line, process.execPath, builtModule], { cwd: workplace.folder, stdio: 'ignore' });
   expect((await stat(workplace.path('private.txt'))).mode & 0o777).toBe(0o600);
 });
 
 test('an invitation expires', async () => {
-  await workplace.run('key', 'swarm.key');
-  const { stdout } = await workplace.run('invite', '--key', 'swarm.key', '--join', '127.0.0.1:9', '--expires', '1s');
+  await murmur('key', 'swarm.key');
+  const { stdout } = await murmur('invite', '--key', 'swarm.key', '--join', '127.0.0.1:9', '--expires', '1s');
   await until(() =>
     readInvitation(stdout, 'invitation').then(
       () => false,
@@ -73,7 +84,7 @@ test('an invitation expires', async () => {
 });
 
 test('a relay with --allow serves only the listed peers, and names the others', async () => {
-  await workplace.run('key', 'swarm.key');
+  await murmur('key', 'swarm.key');
   const sharedKey = await readRunKey(workplace.path('swarm.key'));
   const [listed, unlisted] = await Promise.all([0, 1].map(() => createLibp2pNetwork({ listen: [], sharedKey })));
   onTestFinished(async () => void (await Promise.all([listed!.stop(), unlisted!.stop()])));
@@ -91,8 +102,8 @@ test('a relay with --allow serves only the listed peers, and names the others', 
 });
 
 test('an invitation in the wrong place is not echoed', async () => {
-  await workplace.run('key', 'swarm.key');
-  const invitation = (await workplace.run('invite', '--key', 'swarm.key', '--join', '127.0.0.1:9')).stdout.trim();
+  await murmur('key', 'swarm.key');
+  const invitation = (await murmur('invite', '--key', 'swarm.key', '--join', '127.0.0.1:9')).stdout.trim();
   const { status, stderr } = await workplace.run('peer', '--run', 'manifest.json', '--join', invitation);
   expect(status).toBe(2);
   expect(stderr).toContain('"<invitation>"');

@@ -11,7 +11,7 @@ beforeAll(() => writeOwnShards(workplace.folder, 1));
 test('peers with two labels each learn all of them', async () => {
   // A model trained on two of the eight labels cannot reach this target.
   const sets = setFlags({ ...ownShards, 'target.value': 0.6 });
-  const ended = await workplace.run('run', 'small.mjs', '--json', '--out', 'runs', ...sets);
+  const ended = await workplace.run('run', 'small.mjs', '--json', '--mode', 'simulated', '--out', 'runs', ...sets);
   expect(ended.status, ended.stderr).toBe(0);
   const summary: Summary = JSON.parse(ended.stdout.trimEnd().split('\n').at(-1)!);
   expect(summary).toMatchObject({ converged: true, fingerprintsEqual: true });

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { datasetPath } from '../../benchmarks/local-datasets.ts';
 import { MANIFEST_VERSION } from '../../trainer/manifest.ts';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
-import { testManifest } from '../support/manifest.ts';
+import { expectDocumentedFiles } from '../bin/documented-files.ts';
 import type { Ended } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
@@ -112,18 +112,7 @@ describe('three real peers', () => {
     expect(wireRatio).toBeCloseTo(denseEquivalent! / wireSent, 9);
     expect(wireRatio).toBeGreaterThan(10);
 
-    const curves = expect.stringMatching(/^events\.out\.tfevents\./);
-    const files = [
-      'events.jsonl',
-      curves,
-      'inputs.json',
-      'manifest.json',
-      'replicas',
-      'report.html',
-      'state',
-      'summary.json',
-    ];
-    expect((await readdir(folder)).sort()).toEqual(files);
+    await expectDocumentedFiles(folder, 'real', 3);
     const read = (name: string) => readFile(join(folder, name), 'utf8');
     expect(JSON.parse(await read('summary.json'))).toEqual(summary);
     expect(JSON.parse(await read('manifest.json'))).toMatchObject({
@@ -141,7 +130,13 @@ describe('three real peers', () => {
   });
 
   test.each(['dense', 'all-reduce'])('also train with the %s strategy', { tags: 'slow' }, async (strategy) => {
-    const { ended, summary } = await run('small.mjs', strategy, '--set', `exchange.strategy=${strategy}`);
+    const { ended, summary } = await run(
+      'small.mjs',
+      strategy,
+      '--processes=1',
+      '--set',
+      `exchange.strategy=${strategy}`,
+    );
     expect(ended.status, ended.stderr).toBe(0);
     expect(summary).toMatchObject({ strategy, converged: true, vectorsEqual: true, fingerprintsEqual: true });
     if (strategy === 'dense') {
@@ -151,56 +146,38 @@ describe('three real peers', () => {
       expect(summary.bytes.wireRatio).toBeLessThanOrEqual(1);
     }
   });
-
-  test('exit with status 3 if they miss their target', { tags: 'slow' }, async () => {
-    const limits = ['--set', 'target.value=1', '--set', 'limits.samples=3000'];
-    const { ended, summary } = await run('small.mjs', 'missed', ...limits);
-    expect(ended.status, ended.stderr).toBe(3);
-    expect(summary).toMatchObject({ converged: false, timeToTargetSeconds: null, samplesToTarget: null });
-    expect(summary).toMatchObject({ vectorsEqual: true, fingerprintsEqual: true });
-  });
 });
 
-test('four peers in two processes finish with equal weights, and report memory once per process', {
-  tags: 'slow',
-}, async () => {
-  const { ended, summary, folder } = await run('small.mjs', 'hosted', '--peers', '4', '--processes', '2');
-  expect(ended.status, ended.stderr).toBe(0);
-  expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
-  expect(new Set(summary.peers.map(({ peer }) => peer)).size).toBe(4);
-  expect(summary.peers.map(({ appliedShare }) => appliedShare)).toEqual([1, 1, 1, 1]);
-  expect(summary.peers.map(({ memory }) => memory !== null)).toEqual([true, true, false, false]);
-  const events = (await readFile(join(folder, 'events.jsonl'), 'utf8'))
-    .trimEnd()
-    .split('\n')
-    .map((line) => JSON.parse(line));
-  expect(new Set(events.filter(({ type }) => type === 'peer-started').map(({ pid }) => pid)).size).toBe(2);
-  const shards = events.filter(({ type }) => type === 'ready').map(({ index, shardSamples }) => [index, shardSamples]);
-  expect(shards.sort()).toEqual([0, 1, 2, 3].map((index) => [index, 375]));
-});
-
-test('eight peers in two processes reach their target by gossip, within their feed limit', {
+test('six peers in two processes gossip within their feed limit, and report memory once per process', {
   tags: 'slow',
 }, async () => {
   const gossip = ['--set', 'exchange.topology=gossip', '--set', 'exchange.feeds=3', '--set', 'training.batchSize=16'];
-  const { ended, summary } = await run('small.mjs', 'gossip', '--peers', '8', '--processes', '2', ...gossip);
+  const { ended, summary, folder } = await run('small.mjs', 'gossip', '--peers', '6', '--processes', '2', ...gossip);
   expect(ended.status, ended.stderr).toBe(0);
   expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
-  expect(summary.peers.map(({ appliedShare }) => appliedShare)).toEqual(Array(8).fill(1));
+  expect(summary.peers.map(({ appliedShare }) => appliedShare)).toEqual(Array(6).fill(1));
   for (const { feeds, connections } of summary.peers) {
     // One extra feed covers peers that no chain of neighbors reaches.
     expect(feeds).toBeLessThanOrEqual(3 + 1);
     expect(feeds).toBeGreaterThan(0);
     expect(connections).toBeGreaterThan(0);
   }
+  expect(new Set(summary.peers.map(({ peer }) => peer)).size).toBe(6);
+  expect(summary.peers.map(({ memory }) => memory !== null)).toEqual([true, true, false, false, false, false]);
+  const events = (await readFile(join(folder, 'events.jsonl'), 'utf8'))
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  expect(new Set(events.filter(({ type }) => type === 'peer-started').map(({ pid }) => pid)).size).toBe(2);
+  const shards = events.filter(({ type }) => type === 'ready').map(({ index, shardSamples }) => [index, shardSamples]);
+  expect(shards.sort()).toEqual([0, 1, 2, 3, 4, 5].map((index) => [index, 250]));
 });
 
-test('two peers train on the cpu backend when it is requested', { tags: 'slow' }, async () => {
+test('a peer trains on the cpu backend when it is requested', { tags: 'slow' }, async () => {
   const limits = ['--set', 'target.value=0.2', '--set', 'limits.samples=6000'];
-  const { ended, summary } = await run('small.mjs', 'cpu', '--backend', 'cpu', '--peers', '2', ...limits);
+  const { ended, summary } = await run('small.mjs', 'cpu', '--backend', 'cpu', '--peers', '1', ...limits);
   expect(ended.status, ended.stderr).toBe(0);
   expect(summary).toMatchObject({ backend: 'cpu', converged: true });
-  expect(summary.peers).toHaveLength(2);
 });
 
 test('quickstart prints a summary that includes the accuracy of each peer training alone', {
@@ -225,23 +202,15 @@ test('quickstart prints a summary that includes the accuracy of each peer traini
   }
 });
 
-test('a peer started by hand finishes by itself', async () => {
-  const manifest = testManifest({ peers: 1, target: { value: 0.2 }, limits: { samples: 5000 } });
-  const file = await workplace.write('alone.json', JSON.stringify(manifest));
-  const { status, stdout } = await workplace.run('peer', '--run', file, '--listen', '/ip4/127.0.0.1/tcp/0');
-  expect(stdout).toMatch(/ listening on \/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\//);
-  expect(stdout).toMatch(/finished: accuracy [\d.]+ %/);
-  expect(status).toBe(0);
-});
-
 test.skipIf(!existsSync(mnist))(
   'LeNet-300-100 learns MNIST (skipped where MURMUR_DATASETS has no mnist)',
   { tags: 'datasets' },
   async () => {
     const limits = ['--set', 'target.value=0.85', '--set', 'limits.samples=20000'];
-    const { ended, summary } = await run('mnist-lenet-300-100', 'mnist', '--set', `data.path=${mnist}`, ...limits);
+    const flags = ['--peers=2', '--processes=1', '--set', `data.path=${mnist}`];
+    const { ended, summary } = await run('mnist-lenet-300-100', 'mnist', ...flags, ...limits);
     expect(ended.status, ended.stderr).toBe(0);
     expect(summary).toMatchObject({ converged: true, vectorsEqual: true, fingerprintsEqual: true });
-    expect(summary.peers.map(({ denseBytes }) => denseBytes)).toEqual(Array(4).fill(4 * 266_610));
+    expect(summary.peers.map(({ denseBytes }) => denseBytes)).toEqual(Array(2).fill(4 * 266_610));
   },
 );

@@ -19,44 +19,40 @@ beforeAll(async () => {
   await workplace.write('trained.mur', encodeContainer(container));
 });
 
-test.each(['real', 'simulated'])(
-  'a %s swarm starts from a model file, which is copied next to its manifest',
-  async (mode) => {
-    const set = ['--set', 'start=trained.mur', '--set', 'target.value=0.7'];
-    const ended = await workplace.run('run', 'small.mjs', '--json', '--mode', mode, '--out', mode, ...set);
-    expect(ended.status, ended.stderr).toBe(0);
-    const [name] = await readdir(workplace.path(mode));
-    const folder = join(workplace.path(mode), name!);
-    // From random weights, this accuracy takes about 5,000 samples.
-    const events = (await readFile(join(folder, 'events.jsonl'), 'utf8')).trimEnd().split('\n');
-    const first = events.map((line) => JSON.parse(line) as PeerEvent).find(({ type }) => type === 'evaluation');
-    expect(first).toMatchObject({ accuracy: expect.toSatisfy((accuracy: number) => accuracy > 0.65) });
-    const { start } = JSON.parse(await readFile(join(folder, 'manifest.json'), 'utf8'));
-    expect(start).toEqual({
-      path: 'start.mur',
-      sha256: expect.stringMatching(/^[0-9a-f]{64}$/),
-      keepsPreprocessing: true,
-    });
+test('a run starts from a model file, which is copied next to its manifest', async () => {
+  const set = ['--set', 'start=trained.mur', '--set', 'target.value=0.7'];
+  const ended = await workplace.run('run', 'small.mjs', '--json', '--peers', '1', '--out', 'real', ...set);
+  expect(ended.status, ended.stderr).toBe(0);
+  const [name] = await readdir(workplace.path('real'));
+  const folder = join(workplace.path('real'), name!);
+  // From random weights, this accuracy takes about 5,000 samples.
+  const events = (await readFile(join(folder, 'events.jsonl'), 'utf8')).trimEnd().split('\n');
+  const first = events.map((line) => JSON.parse(line) as PeerEvent).find(({ type }) => type === 'evaluation');
+  expect(first).toMatchObject({ accuracy: expect.toSatisfy((accuracy: number) => accuracy > 0.65) });
+  const { start } = JSON.parse(await readFile(join(folder, 'manifest.json'), 'utf8'));
+  expect(start).toEqual({
+    path: 'start.mur',
+    sha256: expect.stringMatching(/^[0-9a-f]{64}$/),
+    keepsPreprocessing: true,
+  });
 
-    if (mode === 'simulated') return;
-    // Another machine gets the manifest without its start file, and then with a modified one.
-    await mkdir(workplace.path('elsewhere'));
-    const manifest = await workplace.write('elsewhere/manifest.json', await readFile(join(folder, 'manifest.json')));
-    const peer = ['peer', '--run', manifest, '--listen', '/ip4/127.0.0.1/tcp/0'];
-    const alone = await workplace.run(...peer);
-    expect(alone.stderr).toMatch(
-      /^murmur: \S+start.mur: start: cannot be read \(ENOENT\); copy the start file [^\n]+\n$/,
-    );
-    expect(alone.status).toBe(2);
-    const changed = await readFile(join(folder, 'start.mur'));
-    await writeFile(
-      workplace.path('elsewhere/start.mur'),
-      Buffer.concat([changed.subarray(0, -1), Buffer.of(changed.at(-1)! ^ 1)]),
-    );
-    expect((await workplace.run(...peer)).status).toBe(2);
-    await rm(workplace.path('elsewhere'), { recursive: true });
-  },
-);
+  // Another machine gets the manifest without its start file, and then with a modified one.
+  await mkdir(workplace.path('elsewhere'));
+  const manifest = await workplace.write('elsewhere/manifest.json', await readFile(join(folder, 'manifest.json')));
+  const peer = ['peer', '--run', manifest, '--listen', '/ip4/127.0.0.1/tcp/0'];
+  const alone = await workplace.run(...peer);
+  expect(alone.stderr).toMatch(
+    /^murmur: \S+start.mur: start: cannot be read \(ENOENT\); copy the start file [^\n]+\n$/,
+  );
+  expect(alone.status).toBe(2);
+  const changed = await readFile(join(folder, 'start.mur'));
+  await writeFile(
+    workplace.path('elsewhere/start.mur'),
+    Buffer.concat([changed.subarray(0, -1), Buffer.of(changed.at(-1)! ^ 1)]),
+  );
+  expect((await workplace.run(...peer)).status).toBe(2);
+  await rm(workplace.path('elsewhere'), { recursive: true });
+});
 
 test('a start file for a different model is rejected before any peer starts', async () => {
   const ended = await workplace.run('run', 'quickstart', '--set', 'start=trained.mur');

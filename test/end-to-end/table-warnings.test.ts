@@ -2,9 +2,11 @@
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { murmurInProcess } from '../bin/in-process.ts';
 import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
+const murmur = (...args: string[]) => murmurInProcess(args, workplace.folder);
 const WARNING = /rows\.csv: column "weight": 1 of 200 values .*"9999" at line 9/;
 
 function table(outlierRow?: number): string {
@@ -50,11 +52,13 @@ test('murmur peer prints a warning about its private table, and keeps training',
   const { status, stdout, stderr } = await workplace.run('peer', ...flags);
   expect(status).toBe(0);
   expect(stdout + stderr).toMatch(WARNING);
+  expect(stdout).toMatch(/ listening on \/ip4\/127\.0\.0\.1\/tcp\/\d+\/p2p\//);
+  expect(stdout).toMatch(/finished: accuracy [\d.]+ %/);
 });
 
 test('a stored model that records its training range clips new values to it', async () => {
   const sample = (name: string) => fileURLToPath(new URL(`../released/mur-clipped-table/${name}`, import.meta.url));
-  const { stdout } = await workplace.run('predict', sample('table.mur'), sample('new.csv'), '--json');
+  const { stdout } = await murmur('predict', sample('table.mur'), sample('new.csv'), '--json');
   const { predictions, warnings } = JSON.parse(stdout);
   expect(predictions.slice(0, 2)).toMatchObject([{ class: 'low' }, { class: 'mid' }]);
   // These rows have weights of 9999 and 99999999.
@@ -64,7 +68,7 @@ test('a stored model that records its training range clips new values to it', as
 
 test('a stored model with a hashed column encodes listed and other categories as before', async () => {
   const sample = (name: string) => fileURLToPath(new URL(`../released/mur-hashed-table/${name}`, import.meta.url));
-  const { stdout } = await workplace.run('predict', sample('table.mur'), sample('new.csv'), '--json');
+  const { stdout } = await murmur('predict', sample('table.mur'), sample('new.csv'), '--json');
   expect(JSON.parse(stdout)).toMatchObject({ accuracy: 1, warnings: [] });
 });
 
