@@ -48,6 +48,8 @@ export async function startSshd(
     'StrictModes no',
     'PasswordAuthentication no',
     'PidFile none',
+    // The default, a post-quantum exchange, takes most of a login's processor time.
+    'KexAlgorithms curve25519-sha256',
     // Otherwise, each login would run the startup files of the user who runs the tests.
     `SetEnv HOME=${home}`,
     `ForceCommand sh ${home}/login`,
