@@ -7,7 +7,7 @@ import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { PYTHON } from '../run/python.ts';
 import { describeOnHosts } from '../support/hosts.ts';
 import { BuiltMurmur, builtModule, until, wholeLines } from './built-murmur.ts';
-import { Cluster, loginOf } from './cluster.ts';
+import { Cluster, loginOf, PACED } from './cluster.ts';
 import { noisyLoop } from './noisy-loop.ts';
 import { RUNS, sshCommand } from './sshd.ts';
 import { Workplace } from './workplace.ts';
@@ -54,7 +54,8 @@ describeOnHosts('murmur launch on lab machines', () => {
   });
 
   test('restarts a trainer that a shutdown or a signal has stopped, and keeps its checkpoints', async () => {
-    const launcher = cluster.launch(...ENDLESS, '--max-restarts=1', `--murmur=node ${builtModule}`);
+    cluster.slowUplinks();
+    const launcher = cluster.launch(...ENDLESS, ...PACED, '--max-restarts=1', `--murmur=node ${builtModule}`);
     await trainFor(1, 1);
     await cluster.reboot('second', 'SIGTERM');
     await trainFor(1, 2);

@@ -161,7 +161,8 @@ export class KubernetesEngine extends ScriptedCluster implements Engine {
   }
 
   protected get env(): NodeJS.ProcessEnv {
-    return { KUBECONFIG: join(this.folder, 'kubeconfig'), KUBECACHEDIR: join(this.folder, 'cache') };
+    // With fewer garbage collections, kubectl starts faster.
+    return { KUBECONFIG: join(this.folder, 'kubeconfig'), KUBECACHEDIR: join(this.folder, 'cache'), GOGC: '800' };
   }
 
   launch(...args: readonly string[]): BuiltMurmur {

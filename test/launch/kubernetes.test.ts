@@ -2,6 +2,7 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { type BuiltMurmur, until } from '../end-to-end/built-murmur.ts';
+import { PACED } from '../end-to-end/cluster.ts';
 import { Workplace } from '../end-to-end/workplace.ts';
 import { PYTHON } from '../run/python.ts';
 import { describeOnHosts } from '../support/hosts.ts';
@@ -42,7 +43,7 @@ describeOnHosts('on Kubernetes', () => {
     const endless = ['target.value=1', 'limits.samples=1000000000', 'limits.seconds=600'].map(
       (each) => `--set=${each}`,
     );
-    const launcher = cluster.launch('small.mjs', '--peers=2', '--json', ...endless);
+    const launcher = cluster.launch('small.mjs', '--peers=2', '--json', ...endless, ...PACED);
     const starts = async (): Promise<number[]> => {
       const { peers } = JSON.parse((await cluster.start('status', '--json').ended).stdout);
       return peers.map(({ state, starts }: { state: string; starts: number }) => (state === 'training' ? starts : 0));

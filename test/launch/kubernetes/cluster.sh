@@ -36,6 +36,8 @@ current-context: admin
 END
 cp kubeconfig admin-kubeconfig
 
+# The servers would otherwise spend much of their time collecting garbage.
+export GOGC=300
 etcd --data-dir /run/etcd > etcd.log 2>&1 &
 # Without that feature, `kubectl exec` reaches the node as a WebSocket.
 kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address 10.88.0.1 --bind-address 10.88.0.1 \

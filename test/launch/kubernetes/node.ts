@@ -15,6 +15,8 @@ const ADDRESS = '10.88.0.1';
 const IMAGE = ['/usr', '/bin', '/sbin', '/lib', '/lib64', '/etc', ...IMAGE_FOLDERS.split(':')].filter(existsSync);
 const DEVICES = ['/dev/null', '/dev/zero', '/dev/urandom'];
 const KILLED = 137;
+/** It sets the pace of a scenario with the `PACED` settings. */
+const SLOW_UPLINK = 'tbf rate 500kbit burst 16384 latency 500ms';
 
 interface Started {
   readonly name: string;
@@ -77,6 +79,7 @@ async function start(pod: Pod): Promise<void> {
   ip(`link add ${net} master pods up type veth peer name eth0 netns ${net}`);
   for (const line of [`address add 10.88.0.${number}/24 dev eth0`, 'link set lo up', 'link set eth0 up'])
     ip(`-n ${net} ${line}`);
+  execFileSync('tc', `-n ${net} qdisc add dev eth0 root ${SLOW_UPLINK}`.split(' '));
   const folder = `${CLUSTER}/pods/${uid}`;
   mkdirSync(`${folder}/root`, { recursive: true });
   const user = [`${securityContext!.runAsUser}`, `${securityContext!.runAsGroup}`];
