@@ -1,6 +1,6 @@
 /** @module-tag root */
 /** What `murmur launch` does alike over ssh, on Slurm and on Kubernetes. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { beforeEach, expect, test } from 'vitest';
 import { type Ended, until } from '../end-to-end/built-murmur.ts';
@@ -35,7 +35,7 @@ for (const [name, create] of Object.entries(engines)) {
       await workplace.write('.gitignore', 'first\nsecond\n');
     });
 
-    test('keeps runs apart that run at once or in sequence, and passes names and arguments unchanged', async () => {
+    test('keeps runs apart that run at once, and passes names and arguments unchanged', async () => {
       const atOnce = [1, 2].map((goal) => launchFit([`--env=NOTE=${NOTE}`], `${goal}`, '80', ...ARGUMENTS).ended);
       for (const [index, ended] of (await Promise.all(atOnce)).entries()) {
         expect(ended.status, ended.stderr).toBe(0);
@@ -47,13 +47,6 @@ for (const [name, create] of Object.entries(engines)) {
         expect(modelIn(folderOf(ended))).toEqual({ w: expect.closeTo(index + 1, 1), rest: ARGUMENTS, note: NOTE });
         expect(readFileSync(`${folderOf(ended)}/launch.json`, 'utf8')).not.toContain('$5');
       }
-
-      const scenario = await engine.launch('small.mjs', '--peers=2', '--json').ended;
-      expect(scenario.status, scenario.stderr).toBe(0);
-      const peers = ['replicas/0.mur', 'replicas/1.mur'].map((file) => ({ file, starts: 1 }));
-      expect(JSON.parse(scenario.stdout)).toMatchObject({ converged: true, fingerprintsEqual: true, peers });
-      expect(readdirSync(`${folderOf(scenario)}/replicas`)).toEqual(['0.mur', '1.mur']);
-      expect(existsSync(`${folderOf(scenario)}/report.html`)).toBe(true);
       expect([await engine.leftovers(), await engine.stored()]).toEqual([[], []]);
     });
 

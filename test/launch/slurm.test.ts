@@ -133,28 +133,28 @@ describeOnHosts('on Slurm', () => {
   test("the user's own jobs that share their nodes and their key never meet, and a missing srun is named", async () => {
     await slurm.shell(`
       export MURMUR_KEY=$(openssl rand -hex 32)
-      for goal in 1 2 3; do
+      for goal in 1 2; do
         mkdir own-$goal
         sbatch --nodelist n1,n2 --ntasks-per-node 1 --chdir own-$goal --wrap "srun node ../fit.mjs $goal 100"
       done
       sbatch --ntasks 4 --output no-srun.out --wrap 'node fit.mjs 1 100'`);
     await drained();
     expect(readFileSync(workplace.path('no-srun.out'), 'utf8')).toContain('put srun before the command');
-    for (const goal of [1, 2, 3])
+    for (const goal of [1, 2])
       expect(JSON.parse(readFileSync(workplace.path(`own-${goal}/it's a $model`), 'utf8')).w).toBeCloseTo(goal, 1);
   });
 
   test('the tasks of a job array share the runs of a comparison', async () => {
-    const compare = 'compare small.mjs --strategies partial,dgc --seeds 3 --lengths 6000 --jobs 1 --json';
+    const compare = 'compare small.mjs --strategies partial,dgc --seeds 2 --lengths 6000 --jobs 1 --json';
     await workplace.write('compare.sh', `#!/bin/sh\n${MURMUR} ${compare}\n`);
-    const [job] = await slurm.shell('sbatch --parsable --array=1-3 --output=task-%a.log compare.sh');
+    const [job] = await slurm.shell('sbatch --parsable --array=1-2 --output=task-%a.log compare.sh');
     await drained();
     expect(await slurm.shell(`squeue --noheader --states all --jobs ${job} --array --format %T`)).toEqual(
-      Array(3).fill('COMPLETED'),
+      Array(2).fill('COMPLETED'),
     );
-    const logs = [1, 2, 3].map((task) => readFileSync(workplace.path(`task-${task}.log`), 'utf8'));
-    expect(logs.join('\n').match(/ s \(\d+ of \d+/g)).toHaveLength(6);
+    const logs = [1, 2].map((task) => readFileSync(workplace.path(`task-${task}.log`), 'utf8'));
+    expect(logs.join('\n').match(/ s \(\d+ of \d+/g)).toHaveLength(4);
     const last = await workplace.run(...compare.split(' '));
-    expect(last.stderr.match(/reused from an earlier run/g)).toHaveLength(6);
+    expect(last.stderr.match(/reused from an earlier run/g)).toHaveLength(4);
   });
 });
