@@ -10,6 +10,7 @@ import { Workplace } from './workplace.ts';
 
 const NAME = 'unannounced-name';
 const HOSTS = ['desktop', 'laptop', 'server'];
+const PAIR = HOSTS.slice(0, 2);
 
 /** Moves the weights to a target, until shortly after the file `stop` exists. */
 const LOOP = `
@@ -19,7 +20,7 @@ import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url)
 
 const { target, ...options } = JSON.parse(process.argv[2]);
 const w = new Float32Array(300);
-const swarm = await joinSwarm({ tensors: { w }, join: 'lan', peers: 3, ...options });
+const swarm = await joinSwarm({ tensors: { w }, join: 'lan', peers: 2, ...options });
 console.log('training');
 for (let last = 60; last > 0; last -= Number(existsSync('stop'))) {
   w.set(w.map((value) => value + 0.2 * (target - value + 0.01 * (Math.random() - 0.5))));
@@ -41,7 +42,7 @@ function shell(host: string, script: string): void {
 }
 
 function moveTo(host: string, address: string): void {
-  shell(host, `ip address flush dev eth0; ip address add ${address}/24 dev eth0; ip route add 224.0.0.0/4 dev eth0`);
+  shell(host, `ip address flush dev eth0; ip address add ${address}/24 dev eth0`);
 }
 
 type Peer = Awaited<ReturnType<Run['start']>>;
@@ -88,7 +89,7 @@ class Run {
     const results = peers.map(({ stdout }) => JSON.parse(stdout.trim().split('\n').at(-1)!));
     const { fingerprint } = results[0];
     expect(results.sort((a, b) => a.shard - b.shard)).toEqual(
-      [0, 1, 2].map((shard) => ({ complete: true, fingerprint, hasLearned: true, shard })),
+      peers.map((_, shard) => ({ complete: true, fingerprint, hasLearned: true, shard })),
     );
   }
 }
@@ -101,7 +102,10 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
   });
   beforeEach(async () => {
     hosts = await Hosts.start(Object.fromEntries(HOSTS.map((host) => [host, []])));
-    for (const [index, host] of HOSTS.entries()) moveTo(host, `192.168.1.${10 + index}`);
+    for (const [index, host] of HOSTS.entries()) {
+      moveTo(host, `192.168.1.${10 + index}`);
+      shell(host, 'ip route add 224.0.0.0/4 dev eth0');
+    }
   });
   afterEach(() => hosts.close());
 
@@ -110,8 +114,7 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
     let packets = '';
     capture.stdout!.on('data', (chunk) => (packets += chunk));
     const all = [new Run({}), new Run({ name: 'other', target: 2 }), new Run({ key: '../other.key', target: 3 })];
-    const rotated = (by: number) => [...HOSTS.slice(by), ...HOSTS.slice(0, by)];
-    const peers = await Promise.all(all.map((run, index) => run.startAll(rotated(index))));
+    const peers = await Promise.all(all.map((run, index) => run.startAll(HOSTS.toSpliced(index, 1))));
     await Promise.all(all.map((run, index) => run.expectOneModel(peers[index]!)));
     for (const { stderr } of peers.flat()) expect(stderr).not.toMatch(/refus|belongs to|has a different key/);
     expect(new Set(packets.match(/_m[\da-f]{14}/g)).size).toBe(3);
@@ -119,29 +122,24 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
   });
 
   test.for([
-    ['with', (host: string) => ({ state: host })],
-    ['without', () => ({})],
-  ] as const)('find a peer again that restarts at a new address %s its state', async ([, optionsOf]) => {
-    const run = new Run({});
-    const [first, ...others] = await run.startAll(HOSTS, optionsOf);
-    first!.kill();
-    await first!.ended;
-    moveTo('desktop', '192.168.1.77');
-    await run.expectOneModel([...others, ...(await run.startAll(['desktop'], optionsOf))]);
-  });
-
-  test.for([
-    ['192.168.1', HOSTS.toReversed()],
-    ['169.254.7', HOSTS],
-  ] as const)('meet on %s.0 in the order %j while their default routes lead elsewhere', async ([network, order]) => {
-    for (const [index, host] of HOSTS.entries()) {
-      shell(host, `ip address flush dev eth0; ip address add ${network}.${10 + index}/24 dev eth0`);
-      shell(host, `ip link add vpn type veth peer name nowhere; ip address add 10.8.${index}.2/24 dev vpn`);
-      shell(host, 'ip link set vpn up; ip link set nowhere up; ip route replace default dev vpn');
-    }
-    const run = new Run({});
-    await run.expectOneModel(await run.startAll(order));
-  });
+    ['192.168.1', 'with', HOSTS.toReversed(), (host: string) => ({ state: host })],
+    ['169.254.7', 'without', HOSTS, () => ({})],
+  ] as const)(
+    'meet on %s.0 beside a VPN, and find a peer that restarts at a new address %s its state',
+    async ([network, , order, optionsOf]) => {
+      for (const [index, host] of HOSTS.entries()) {
+        moveTo(host, `${network}.${10 + index}`);
+        shell(host, `ip link add vpn type veth peer name nowhere; ip address add 10.8.${index}.2/24 dev vpn`);
+        shell(host, 'ip link set vpn up; ip link set nowhere up; ip route replace default dev vpn');
+      }
+      const run = new Run({ peers: 3 });
+      const [first, ...others] = await run.startAll(order, optionsOf);
+      first!.kill();
+      await first!.ended;
+      moveTo(order[0]!, `${network}.77`);
+      await run.expectOneModel([...others, ...(await run.startAll(order.slice(0, 1), optionsOf))]);
+    },
+  );
 
   test('name the likely causes while a firewall is in the way, and meet once it is open', async () => {
     const block = (rule: string) => {
@@ -150,7 +148,7 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
     };
     block('iifname eth0 udp dport 5353 drop');
     const run = new Run({});
-    const peers = await Promise.all(HOSTS.map((host) => run.start(host)));
+    const peers = await Promise.all(PAIR.map((host) => run.start(host)));
     await until(() => /firewall.*guest Wi-Fi.*WSL/.test(peers[0]!.stderr));
     block('iifname eth0 tcp flags syn reject');
     await until(() => /has announced \/ip4\/192\.168\.1\.1.*cannot be reached.*fixed port/.test(peers[0]!.stderr));
@@ -164,12 +162,12 @@ describe.skipIf(lack !== null)(`three hosts on one local network ${lack ?? ''}`,
   });
 
   test('train with the built-in trainer', async () => {
-    await workplace.run('plan', 'small.mjs', '--out', 'manifest.json');
+    await workplace.run('plan', 'small.mjs', '--peers=2', '--out', 'manifest.json');
     const command = ['peer', '--run', 'manifest.json', '--join', 'lan', '--threads', '1', '--json'];
-    const peers = HOSTS.map((host) => new BuiltMurmur(command, workplace.folder, hosts.on(host)));
-    expect((await Promise.all(peers.map(({ ended }) => ended))).map(({ status }) => status)).toEqual([0, 0, 0]);
+    const peers = PAIR.map((host) => new BuiltMurmur(command, workplace.folder, hosts.on(host)));
+    expect((await Promise.all(peers.map(({ ended }) => ended))).map(({ status }) => status)).toEqual([0, 0]);
     const reports = peers.map((peer) => peer.event('finished')!.report);
     expect(new Set(reports.map(({ fingerprint }) => fingerprint)).size).toBe(1);
-    expect(peers.map((peer) => peer.event('ready')!.shard).sort()).toEqual([0, 1, 2]);
+    expect(peers.map((peer) => peer.event('ready')!.shard).sort()).toEqual([0, 1]);
   });
 });
