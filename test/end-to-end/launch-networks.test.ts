@@ -73,22 +73,18 @@ describeOnHosts('murmur launch over OpenSSH', () => {
     context.expect(relayed.status, relayed.stderr).toBe(0);
   });
 
-  test.concurrent('trains if only the last of three hosts is open', async (context) => {
-    const { hosts, launch } = await startLab(context, { names: ['a', 'b', 'c'] });
-    for (const host of ['a', 'b']) hosts.run(host, 'nft', ONLY_SSH);
-    const { status, stderr } = await launch(...LOOP).ended;
-    context.expect(status, stderr).toBe(0);
-  });
-
-  test.concurrent('trains behind one-to-one NATs at the addresses that ssh uses, and overrides an interactive login', async (context) => {
+  test.concurrent('trains behind one-to-one NATs at the addresses that ssh uses if only the last host is open, and overrides an interactive login', async (context) => {
     const interactive = [
       'RemoteCommand tmux',
       'RequestTTY force',
       'LocalForward 8888 localhost:8888',
       'ExitOnForwardFailure yes',
     ];
-    const { hosts, launch } = await startLab(context, { settings: interactive.join('\n') });
-    for (const [host, inner] of [['a', '192.168.50.2'] as const, ['b', '192.168.60.2'] as const]) {
+    const names = ['a', 'b', 'c'] as const;
+    const { hosts, launch } = await startLab(context, { names: [...names], settings: interactive.join('\n') });
+    for (const host of ['a', 'b']) hosts.run(host, 'nft', ONLY_SSH);
+    for (const [index, host] of names.entries()) {
+      const inner = `192.168.${50 + index}.2`;
       const [outer] = ADDRESSES[host];
       hosts.run(host, 'sh', '-ec', `ip address add ${inner} dev eth0; ip address del ${outer}/32 dev eth0`);
       const chain = (hook: string, rule: string) => `chain ${hook} { type nat hook ${hook} priority 0; ${rule}; };`;
