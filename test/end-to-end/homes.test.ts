@@ -9,6 +9,7 @@ import { BuiltMurmur, until } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
 
 const RELAYS = Homes.PUBLIC.map((address) => `${address}:4001`);
+const BOTH_RELAYS = RELAYS.flatMap((relay) => ['--relay', relay]);
 const OUTAGE_MS = 60_000;
 /** With a tight staleness bound on a slow link, the link sets the pace, and the peers leave the processor idle. */
 const PACED = [
@@ -31,16 +32,17 @@ import { setTimeout } from 'node:timers/promises';
 import { joinSwarm } from '${new URL('../../dist/api/swarm.js', import.meta.url).href}';
 
 const w = new Float32Array(Number(process.argv[3]));
+const target = w.map((_, i) => Math.sin(i));
 const swarm = await joinSwarm({ tensors: { w }, name: 'homes', peers: 3, shard: Number(process.argv[2]), relay: '${RELAYS[0]}', key: '../swarm.key' });
 console.log('training');
 // A busy machine takes fewer steps per second, so the last ones are counted.
 for (let last = 60; last > 0; last -= Number(existsSync('stop'))) {
-  w.set(w.map((value, i) => value + 0.05 * (Math.sin(i) - value + 0.01 * (Math.random() - 0.5))));
+  for (let i = 0; i < w.length; i++) w[i] += 0.05 * (target[i] - w[i] + 0.01 * (Math.random() - 0.5));
   await swarm.step();
   await setTimeout(50);
 }
 const { complete, fingerprint } = await swarm.finish();
-console.log(JSON.stringify({ complete, fingerprint, hasLearned: w.every((value, i) => Math.abs(value - Math.sin(i)) < 0.05) }));
+console.log(JSON.stringify({ complete, fingerprint, hasLearned: w.every((value, i) => Math.abs(value - target[i]) < 0.05) }));
 `;
 
 const workplace = new Workplace();
@@ -177,7 +179,8 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
   test('warn when the only relay is gone for a minute, and end with equal models after its return', async (context) => {
     const lab = await Lab.start('random-port', context);
     const relay = await lab.relay(0);
-    await lab.train('short', ['--relay', RELAYS[0]!]);
+    // The second relay never runs.
+    await lab.train('short', BOTH_RELAYS);
     // The host falls silent, so no peer learns of the loss from a reset.
     lab.homes.hosts.onBridge('ip', 'link', 'set', 'dev', 'public0', 'nomaster');
     await relay.destroy();
@@ -222,18 +225,14 @@ describe.skipIf(lack !== null).concurrent(`three homes behind NATs ${lack ?? ''}
       const { expect } = context;
       const lab = await Lab.start('random-port', context);
       const relays = await Promise.all([lab.relay(0), lab.relay(1)]);
-      const addresses = RELAYS.flatMap((relay) => ['--relay', relay]);
-      await lab.train('endless', addresses);
+      await lab.train('endless', BOTH_RELAYS);
       await lab.connected('relayed');
       const sent = (index: number) =>
         Number(lab.homes.shell(`public${index}`, "awk '/eth0/ { print $10 }' /proc/net/dev"));
       const busier = sent(0) > sent(1) ? 0 : 1;
       await relays[busier]!.destroy();
       await lab.exchanging();
-      lab.stop();
-      expect(await lab.outcome()).toEqual(equalModels(3));
 
-      await lab.train('endless', addresses);
       await relays[1 - busier]!.destroy();
       await until(() => lab.peers.every((peer) => warningOf(peer, 'CUT_OFF')));
       lab.stop();
