@@ -18,6 +18,20 @@ const workplace = new Workplace();
 const ARGUMENTS = ['two words', `it's "quoted"`, '$HOME `id` !x \\ *', 'line\n  break', ''];
 const exists = (name: string) => existsSync(workplace.path(name));
 
+/** Follows the only run like a launcher that has given up before it saw the start. This must not stop the run. */
+async function followAfterMissedStart(): Promise<void> {
+  const [run] = await readdir(workplace.path('runs'));
+  await mkdir(workplace.path('runs/copy'));
+  await workplace.write('runs/copy/launch.json', await readFile(workplace.path(`runs/${run}/launch.json`)));
+  const missed = (await openLaunch(workplace.path('runs/copy'))) as SshLaunch;
+  const detach = new AbortController();
+  missed.fail(new Error('a host seemed lost'));
+  const following = missed.follow(detach.signal);
+  await delay(3_000);
+  detach.abort();
+  await following;
+}
+
 describeOnHosts('murmur launch of a script', () => {
   const cluster = new Cluster(workplace, 2);
 
@@ -28,9 +42,10 @@ describeOnHosts('murmur launch of a script', () => {
     await workplace.write('my loop.mjs', noisyLoop({ afterStep, condition: "!fs.existsSync('enough')" }));
   });
 
-  test('survives a hangup, a lost host and a killed copy, and ends with one model', async () => {
+  test("survives a follower that has missed its start, a hangup, a lost host, a killed copy and a host's shutdown", async () => {
     const running = cluster.launch('--timeout=8', '--json', '--', 'node', 'my loop.mjs', ...ARGUMENTS);
-    await until(() => exists('trains-0') && exists('trains-1'));
+    await until(() => exists('trains-0') && running.stderr.includes('[1] step 20'));
+    await followAfterMissedStart();
     running.kill('SIGHUP');
     cutOff(cluster.hosts, 'second');
     await until(() => running.stderr.includes('lost root@10.0.0.3'));
@@ -38,15 +53,17 @@ describeOnHosts('murmur launch of a script', () => {
     await until(() => running.stderr.includes('is responding again'));
     cluster.kill('first', /^node my loop/);
     await until(() => /restart 1 of 3.*\[0\] step/s.test(running.stderr));
+    const steps = [...running.stderr.matchAll(/^\[1\] step (\d+)\n/gm)].map(([, step]) => Number(step));
+    expect(steps).toEqual(steps.map((_, index) => steps[0]! + index));
+    cluster.kill('second', /^\S+ agent\.mjs/, 'SIGTERM');
+    await until(() => /is gone; restart 1 of 3.*\[1\] step/s.test(running.stderr));
     await workplace.write('enough', '');
     const { status, stdout, stderr } = await running.ended;
 
     expect(status, stderr).toBe(0);
-    const peers = [2, 1].map((starts) => ({ starts, ending: 'finished' }));
+    const peers = Array(2).fill({ starts: 2, ending: 'finished' });
     expect(JSON.parse(stdout)).toMatchObject({ fingerprint: expect.any(String), peers });
     expect(stderr).toContain(`[1] arguments ${JSON.stringify(ARGUMENTS)}`);
-    const steps = [...stderr.matchAll(/^\[1\] step (\d+)$/gm)].map(([, step]) => Number(step));
-    expect(steps).toEqual(steps.map((_, index) => steps[0]! + index));
     expect([await cluster.leftOn('first'), await cluster.leftOn('second')]).toEqual([[], []]);
   });
 
@@ -157,28 +174,6 @@ describeOnHosts('murmur launch of a script', () => {
     const { status, stdout, stderr } = await cluster.launch('--', 'node', 'twice.mjs').ended;
     expect([status, stdout.match(/second run at step 0/g)?.length], stdout + stderr).toEqual([1, 2]);
     expect(stderr).toMatch(/checkpoints of root@10.0.0.2:2222 remain.*\[0\] exited with status 9/s);
-  });
-
-  test("does not stop a run whose start it has missed, and outlasts a host's shutdown", async () => {
-    const running = cluster.launch('--timeout=8', '--json', '--', 'node', 'my loop.mjs');
-    await until(() => running.stderr.includes('[1] step 20'));
-    const [run] = await readdir(workplace.path('runs'));
-    await mkdir(workplace.path('runs/copy'));
-    await workplace.write('runs/copy/launch.json', await readFile(workplace.path(`runs/${run}/launch.json`)));
-    const missed = (await openLaunch(workplace.path('runs/copy'))) as SshLaunch;
-    const detach = new AbortController();
-    missed.fail(new Error('a host seemed lost'));
-    const following = missed.follow(detach.signal);
-    await delay(3_000);
-    detach.abort();
-    await following;
-
-    const agent = cluster.processesOn('second').find(({ command }) => /^\S+ agent\.mjs/.test(command));
-    process.kill(agent!.pid, 'SIGTERM');
-    await until(() => /is gone; restart 1 of 3.*\[1\] step/s.test(running.stderr));
-    await workplace.write('enough', '');
-    const { status, stdout, stderr } = await running.ended;
-    expect([status, JSON.parse(stdout).peers], stderr).toMatchObject([0, [{ starts: 1 }, { starts: 2 }]]);
   });
 
   test('restarts on a wiped host, and ends without one that never returns', async () => {
