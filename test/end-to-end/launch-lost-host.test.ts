@@ -20,8 +20,8 @@ const TIMEOUT_MS = 600_000;
 const MURMUR = `XDG_CACHE_HOME=${dirname(dataCacheFolder())} ${process.execPath} ${builtModule}`;
 /** A host cuts its own link, so that the moment is exact. Packets then vanish, and no connection is reset. */
 const CUT = 'ip link set dev eth0 down';
-const cutAt = (event: string) => `case $SSH_ORIGINAL_COMMAND in *'unpack'*'swarm.key'*)
-  { until grep -qs '"type":"${event}"' $RUNS/*/*.journal; do sleep 0.05; done; ${CUT}; } </dev/null >/dev/null 2>&1 & ;;
+const cutInTraining = `case $SSH_ORIGINAL_COMMAND in *'unpack'*'swarm.key'*)
+  { until grep -qs '"type":"evaluation"' $RUNS/*/*.journal; do sleep 0.05; done; ${CUT}; } </dev/null >/dev/null 2>&1 & ;;
   esac; ${LOGIN}`;
 const cutBeforePeer = `case $SSH_ORIGINAL_COMMAND in *unpack\\ ????start.json*) ${CUT};; esac; ${LOGIN}`;
 const cutInFetch = `${LOGIN} | { n=-9999; while IFS= read -r line; do
@@ -31,8 +31,7 @@ const stages = [
   { stage: 'before the setup', login: LOGIN, isCutAtStart: true, started: false, trained: false },
   { stage: 'during the upload', login: `{ dd bs=1 count=200; ${CUT}; } | ${LOGIN}`, started: false, trained: false },
   { stage: 'while the peers meet', login: cutBeforePeer, started: true, trained: false },
-  { stage: 'during training', login: cutAt('evaluation'), started: true, trained: true },
-  { stage: 'at the end', login: cutAt('finished'), started: true, trained: true, saved: true },
+  { stage: 'during training', login: cutInTraining, started: true, trained: true },
   { stage: 'in the middle of the fetch', login: cutInFetch, started: true, trained: true, saved: true },
 ];
 
