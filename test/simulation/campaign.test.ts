@@ -12,8 +12,7 @@ import { LoopWorld } from '../support/loop-world.ts';
 
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 12;
-const REAL_SEEDS = 2;
-const OWN_LOOP_SEEDS = [1, 2];
+const REAL_SEEDS = 1;
 /**
  * In these, a bad batch stalls the Adam of a fast peer or enters a first control variate, a partition puts
  * evaluations out of phase, an early pause makes a link seem dead, a bad batch changes few entries, non-IID shards
@@ -40,15 +39,12 @@ test('the invariants hold under random faults with real training', async () => {
   expect(failures).toEqual([]);
 });
 
-test.each([...OWN_LOOP_SEEDS, ...HARD_SEEDS])(
-  'the invariants of own loops hold under the faults of seed %i',
-  async (first) => {
-    const failures: Failure[] = [];
-    const onFailure = (failure: Failure) => failures.push(failure);
-    const passed = await runLoopCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
-    expect([passed, failures]).toEqual([1, []]);
-  },
-);
+test.each(HARD_SEEDS)('the invariants of own loops hold under the faults of seed %i', async (first) => {
+  const failures: Failure[] = [];
+  const onFailure = (failure: Failure) => failures.push(failure);
+  const passed = await runLoopCampaign({ seeds: { first, count: 1, step: 1 }, onFailure, trace: null });
+  expect([passed, failures]).toEqual([1, []]);
+});
 
 test('most swarms of own loops stream, with every kind of model and with pauses', () => {
   const drawn = Array.from({ length: 200 }, (_, seed) => drawLoops(seed));

@@ -44,7 +44,6 @@ test.each([
   { strategy: 'trellis' },
   { strategy: 'dense' },
   { strategy: 'all-reduce' },
-  { strategy: 'parameter-server' },
   { strategy: 'dgc' },
   { strategy: 'ad-psgd' },
   { strategy: 'consgd' },

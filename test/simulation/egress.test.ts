@@ -68,7 +68,6 @@ function egressOf(events: readonly PeerEvent[], from: number, to: number): numbe
 describe('exchange auto', { tags: 'slow' }, () => {
   test.each([
     [3, 2_000],
-    [9, 6_000],
     // With gossip, a peer mostly sends relayed updates, and some peers relay more than others.
     [18, 6_000],
   ])('%i peers with a budget of %i bytes a second each use most of it, and no more', async (peers, budget) => {

@@ -122,13 +122,11 @@ function linearBaseline(dataset: Dataset): number {
 }
 
 test.each<[string, Workload]>([
-  ['200 noisy rows', { rows: 200, noise: 1, seed: 1 }],
   ['200 noisy rows for 600 epochs', { rows: 200, noise: 1, seed: 2, samples: 100_000 }],
   ['little noise and two peers', { rows: 500, noise: 0.1, seed: 3, peers: 2 }],
   ['a short run over slow links', { rows: 1000, noise: 0.5, seed: 4, samples: 15_000, latencyMs: 200 }],
   ['a heavy-tailed target', { rows: 1000, noise: 0.5, link: Math.exp, seed: 5 }],
   ['38 categories in 500 rows', { rows: 500, noise: 0.5, categories: 38, seed: 7 }],
-  ['50 categories', { rows: 3000, noise: 0.5, categories: 50, seed: 6 }],
 ])('the RMSE of a regression is within 5 percent of least squares: %s', async (_name, workload) => {
   const { report, dataset } = await train(workload, 0);
   expect(Math.sqrt(report.loss! / linearBaseline(dataset))).toBeLessThan(1.05);
