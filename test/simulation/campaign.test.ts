@@ -12,7 +12,7 @@ import { LoopWorld } from '../support/loop-world.ts';
 
 /** A small part of what `npm run simulate` does. */
 const SYNTHETIC_SEEDS = 12;
-const REAL_SEEDS = 1;
+const REAL_SEEDS = 2;
 /**
  * In these, a bad batch stalls the Adam of a fast peer or enters a first control variate, a partition puts
  * evaluations out of phase, an early pause makes a link seem dead, a bad batch changes few entries, non-IID shards
