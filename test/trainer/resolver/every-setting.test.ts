@@ -137,6 +137,28 @@ const BESIDE_THE_STRATEGY = [
   /^simulation\.(?!coding|links\.corruption)/,
 ];
 
+/** The optimizer's fields. A trainer knows only whether its strategy is planned, so `adaptive` and `partial` are enough. */
+const OF_THE_OPTIMIZER = /^training\.(?!batchSize)/;
+
+/** Strategies that differ from another only in their settings, and in how they encode or combine updates. */
+const VARIANTS = {
+  partial: ['trellis', 'dense', 'ako'],
+  'all-reduce': ['parameter-server'],
+  diloco: ['local-sgd'],
+  dgc: ['sparseloco'],
+  'ad-psgd': ['divshare'],
+  consgd: ['dynsgd'],
+};
+const OF_A_VARIANT = /^(exchange\.|data\.(sizes|weighting))/;
+
+function isTriedWith(strategy: string, field: string): boolean {
+  if (WITHOUT_EFFECT_ON[strategy]?.[field] !== undefined) return false;
+  if (strategy === 'adaptive') return true;
+  if (Object.values(VARIANTS).flat().includes(strategy)) return OF_A_VARIANT.test(field);
+  if (OF_THE_OPTIMIZER.test(field)) return strategy === 'partial';
+  return !BESIDE_THE_STRATEGY.some((pattern) => pattern.test(field));
+}
+
 const threads = new TrainerThreadPool({ includesOwnThread: true });
 let folder: string;
 let start: string;
@@ -220,8 +242,7 @@ test.each([...strategies.keys()])(
     const unchanged = new Map<string, Promise<{ trace: string | null }>>();
     const problems: string[] = [];
     for (const [field, values] of Object.entries(CHANGES)) {
-      if (WITHOUT_EFFECT_ON[strategy]?.[field] !== undefined) continue;
-      if (strategy !== 'adaptive' && BESIDE_THE_STRATEGY.some((pattern) => pattern.test(field))) continue;
+      if (!isTriedWith(strategy, field)) continue;
       const entries = values.filter((value) => value.startsWith('.')).map((entry) => field + entry);
       const context = entries.length > 0 ? [] : values.slice(1);
       if (!unchanged.has(context.join())) unchanged.set(context.join(), outcomeOf(strategy, context));
