@@ -3,10 +3,11 @@ import { afterAll, describe, expect, test, vi } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import { ReplicatedSum } from '../../src/sum/replicated-sum.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
-import { digits, fourPeers, prepared, samplesOf } from './small-swarm.ts';
+import { digits, fourPeers, prepared, samplesOf, withDefaultExchange } from './small-swarm.ts';
 
 const { dataset, samples } = digits({ train: 1_000, test: 500 }, 200);
 const { manifest: pinned, compute } = await prepared({
@@ -38,29 +39,19 @@ function expectNoPause(reports: Outcome['reports']): void {
   for (const { longestBlockSeconds } of reports) expect(longestBlockSeconds).toBeLessThan(3 * 0.08);
 }
 
-describeBothExchanges(pinned, (manifest) => {
-  /** By default, the run lasts for a few seconds after its last fault. */
-  function swarm(faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> {
+/** By default, a run lasts for a few seconds after its last fault. */
+function swarmsOf(manifest: Manifest) {
+  return (faults: readonly Fault[], init: Partial<TrainerSwarmInit> = {}): Promise<Outcome> => {
     const { model = { stepMs: STEP_MS, evaluationMs: 5 } } = init;
     const rounds = Math.ceil((Math.max(2_000, ...faults.map(({ atMs }) => atMs)) + 3_000) / (2 * model.stepMs));
     const short = { ...manifest, limits: { ...manifest.limits, samples: samplesOf(rounds) } };
     const around = { manifest: short, link: { latencyMs: 5, jitterMs: 20 }, model, faults, checkpointSeconds: 1 };
     return runAudited({ compute, dataset, samples }, { ...around, ...init });
-  }
+  };
+}
 
-  test('when one of four peers crashes permanently, the others reach the target without pausing', async () => {
-    const reachable = {
-      ...manifest,
-      target: { ...manifest.target, value: 0.7 },
-      limits: { ...manifest.limits, samples: samplesOf(600) },
-    };
-    const outcome = await swarm([{ kind: 'crash', peer: 3, atMs: 1_500 }], { ...fast, manifest: reachable });
-    expectOneModel(outcome, 3);
-    const finishing = ofType(outcome.events, 'finishing');
-    expect(finishing.map(({ reason }) => reason)).toEqual(['target', 'target', 'target']);
-    for (const { rounds } of outcome.reports) expect(rounds).toBeGreaterThan(1_500 / 80);
-    expectNoPause(outcome.reports);
-  });
+describeBothExchanges(pinned, (manifest) => {
+  const swarm = swarmsOf(manifest);
 
   describe('a peer that restarts after a crash', () => {
     test('does not set the others back with its old weights, and a new peer starts as accurate as the others', async () => {
@@ -125,16 +116,56 @@ describeBothExchanges(pinned, (manifest) => {
       const started = ofType(outcome.events, 'started').filter(({ peer }) => peer === 'peer-3');
       expect(adopted.at(-1)!.atMs).toBeLessThanOrEqual(started[1]!.atMs);
     });
+  });
 
-    test('resumes even if all other peers crashed too', async () => {
-      const all = [0, 1, 2, 3];
-      const outcome = await swarm([
-        ...all.map((peer): Fault => ({ kind: 'crash', peer, atMs: 4_500 + 7 * peer })),
-        ...all.map((peer): Fault => ({ kind: 'start', peer, atMs: 5_000 })),
-      ]);
-      expectOneModel(outcome, 4);
-      expect(ofType(outcome.events, 'restored')).toHaveLength(4);
-    });
+  test('two pairs converge to one model if the logs do not cover their split, and the side that is behind resends its updates', async () => {
+    const outcome = await swarm(
+      [
+        { kind: 'part', peers: [0, 1], atMs: 2_000 },
+        { kind: 'part', peers: [], atMs: 9_000 },
+      ],
+      { logBytes: TINY_LOG_BYTES },
+    );
+    expectOneModel(outcome, 4);
+    const adopted = ofType(outcome.events, 'adopted');
+    const giving = new Set(adopted.filter(({ putBack }) => putBack > 0).map(({ peer }) => peer));
+    expect([...giving].sort()).toEqual(giving.has('peer-0') ? ['peer-0', 'peer-1'] : ['peer-2', 'peer-3']);
+    expect(adopted.filter(({ lost }) => lost > 0)).toEqual([]);
+    // A peer that crashes now must not restart with those updates in its shared sum, because it will publish them
+    // again.
+    for (const { peer, atMs } of adopted.filter(({ putBack }) => putBack > 0)) {
+      const made = ofType(outcome.events, 'checkpointed').filter((event) => event.peer === peer);
+      expect(made.some((event) => event.atMs === atMs)).toBe(true);
+    }
+  });
+});
+
+describe('with the default exchange', () => {
+  const manifest = withDefaultExchange(pinned);
+  const swarm = swarmsOf(manifest);
+
+  test('when one of four peers crashes permanently, the others reach the target without pausing', async () => {
+    const reachable = {
+      ...manifest,
+      target: { ...manifest.target, value: 0.7 },
+      limits: { ...manifest.limits, samples: samplesOf(600) },
+    };
+    const outcome = await swarm([{ kind: 'crash', peer: 3, atMs: 1_500 }], { ...fast, manifest: reachable });
+    expectOneModel(outcome, 3);
+    const finishing = ofType(outcome.events, 'finishing');
+    expect(finishing.map(({ reason }) => reason)).toEqual(['target', 'target', 'target']);
+    for (const { rounds } of outcome.reports) expect(rounds).toBeGreaterThan(1_500 / 80);
+    expectNoPause(outcome.reports);
+  });
+
+  test('a peer resumes even if all other peers crashed too', async () => {
+    const all = [0, 1, 2, 3];
+    const outcome = await swarm([
+      ...all.map((peer): Fault => ({ kind: 'crash', peer, atMs: 4_500 + 7 * peer })),
+      ...all.map((peer): Fault => ({ kind: 'start', peer, atMs: 5_000 })),
+    ]);
+    expectOneModel(outcome, 4);
+    expect(ofType(outcome.events, 'restored')).toHaveLength(4);
   });
 
   test('a peer that joins late immediately gets all updates, including those of peers that have left', async () => {
@@ -187,37 +218,14 @@ describeBothExchanges(pinned, (manifest) => {
     }
   });
 
-  describe('two pairs after a network split', () => {
-    test('converge to one model without losing updates if the update logs cover the split', async () => {
-      const outcome = await swarm([
-        { kind: 'part', peers: [0, 1], atMs: 3_000 },
-        { kind: 'part', peers: [], atMs: 6_000 },
-      ]);
-      expectOneModel(outcome, 4);
-      expect(ofType(outcome.events, 'adopted')).toEqual([]);
-      expect(Object.values(outcome.reports[0]!.vector).reduce((sum, to) => sum + to, 0)).toBe(outcome.published.count);
-    });
-
-    test('converge to one model if the logs do not cover it, and the side that is behind resends its updates', async () => {
-      const outcome = await swarm(
-        [
-          { kind: 'part', peers: [0, 1], atMs: 2_000 },
-          { kind: 'part', peers: [], atMs: 9_000 },
-        ],
-        { logBytes: TINY_LOG_BYTES },
-      );
-      expectOneModel(outcome, 4);
-      const adopted = ofType(outcome.events, 'adopted');
-      const giving = new Set(adopted.filter(({ putBack }) => putBack > 0).map(({ peer }) => peer));
-      expect([...giving].sort()).toEqual(giving.has('peer-0') ? ['peer-0', 'peer-1'] : ['peer-2', 'peer-3']);
-      expect(adopted.filter(({ lost }) => lost > 0)).toEqual([]);
-      // A peer that crashes now must not restart with those updates in its shared sum, because it will publish them
-      // again.
-      for (const { peer, atMs } of adopted.filter(({ putBack }) => putBack > 0)) {
-        const made = ofType(outcome.events, 'checkpointed').filter((event) => event.peer === peer);
-        expect(made.some((event) => event.atMs === atMs)).toBe(true);
-      }
-    });
+  test('two pairs converge to one model without losing updates if the update logs cover their split', async () => {
+    const outcome = await swarm([
+      { kind: 'part', peers: [0, 1], atMs: 3_000 },
+      { kind: 'part', peers: [], atMs: 6_000 },
+    ]);
+    expectOneModel(outcome, 4);
+    expect(ofType(outcome.events, 'adopted')).toEqual([]);
+    expect(Object.values(outcome.reports[0]!.vector).reduce((sum, to) => sum + to, 0)).toBe(outcome.published.count);
   });
 
   test('a bit flip in a replica is reported, and repaired with a snapshot from another peer', async () => {

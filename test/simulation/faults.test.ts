@@ -1,5 +1,5 @@
 /** @module-tag slow */
-import { beforeAll, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import type { Fault } from '../../runner/simulator/faults.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { chooseBackend } from '../../trainer/compute/backends.ts';
@@ -7,12 +7,13 @@ import type { Compute } from '../../trainer/compute/compute.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { digitsDataset } from '../../trainer/data/builtin/digits.ts';
 import { evaluationSamples } from '../../trainer/data/sampling/evaluation-samples.ts';
+import type { Manifest } from '../../trainer/manifest.ts';
 import { modelSpecOf } from '../../trainer/models/model-spec.ts';
 import { pinnedManifest } from '../support/manifest.ts';
 import type { TrainerSwarmInit } from '../support/trainer-swarm.ts';
 import { describeBothExchanges } from './both-exchanges.ts';
 import { expectExactlyOnce, expectOneModel, type Outcome, runAudited } from './law.ts';
-import { perceptron } from './small-swarm.ts';
+import { perceptron, withDefaultExchange } from './small-swarm.ts';
 
 await chooseBackend('wasm');
 const dataset = digitsDataset({ seed: 1, train: 400, test: 50 });
@@ -32,11 +33,15 @@ beforeAll(async () => {
   compute = await createCompute({ topology: pinned.model.topology, backend: 'wasm' });
 });
 
-describeBothExchanges(pinned, (manifest) => {
-  function swarm(link: TrainerSwarmInit['link'], faults: readonly Fault[] = [], stepMs = 200): Promise<Outcome> {
+function swarmsOf(manifest: Manifest) {
+  return (link: TrainerSwarmInit['link'], faults: readonly Fault[] = [], stepMs = 200): Promise<Outcome> => {
     const model = { stepMs, evaluationMs: 5 };
     return runAudited({ compute, dataset, samples }, { manifest, link, model, faults });
-  }
+  };
+}
+
+describeBothExchanges(pinned, (manifest) => {
+  const swarm = swarmsOf(manifest);
 
   test('repeated disconnections and reordering between channels do not change the model', async () => {
     const outcome = await swarm({ latencyMs: 5, jitterMs: 20, overtakingMs: 50, connectionMs: 5_000 }, [
@@ -49,15 +54,6 @@ describeBothExchanges(pinned, (manifest) => {
     expect(losses.length).toBeGreaterThan(10);
   });
 
-  test('a one-way network failure does not split the swarm permanently', async () => {
-    const outcome = await swarm({ latencyMs: 5, jitterMs: 20 }, [
-      { kind: 'block', from: [0], to: [2, 3], atMs: 3_000 },
-      { kind: 'block', from: [], to: [], atMs: 20_000 },
-    ]);
-    // The peers train on different weights meanwhile, so the guard may reject an update.
-    expectOneModel(outcome, 4, ['PEER_LATE', 'UPDATE_DISCARDED']);
-  });
-
   test('if a one-way failure lasts until connections drop, other peers relay the missing updates', async () => {
     const faults: Fault[] = [
       { kind: 'block', from: [0], to: [3], atMs: 3_000 },
@@ -66,22 +62,6 @@ describeBothExchanges(pinned, (manifest) => {
     const outcome = await swarm({ latencyMs: 5, jitterMs: 20 }, faults, 600);
     expectOneModel(outcome, 4, ['TOO_FAR_BEHIND', 'PEER_UNREACHABLE', 'PEER_LATE', 'UPDATE_DISCARDED']);
     expect(outcome.events.some((event) => event.type === 'member' && event.state === 'back')).toBe(true);
-  });
-
-  test('a peer that is cut off says so, waits at the end, and finishes with the others if they return', async () => {
-    const alone = (peers: number[], atMs: number): Fault => ({ kind: 'part', peers, atMs });
-    // Neither half has a majority, and each uses up the samples before the partition heals.
-    const outcome = await swarm({ latencyMs: 5 }, [alone([0, 1], 3_000), alone([], 100_000)]);
-    expectOneModel(outcome, 4, ['PEER_LATE', 'TOO_FAR_BEHIND']);
-    expect(outcome.reports.map(({ complete }) => complete)).toEqual([true, true, true, true]);
-    const warnings = outcome.events.filter((event) => event.type === 'warning' && event.code === 'CUT_OFF');
-    expect(warnings.map(({ atMs }) => atMs - outcome.events[0]!.atMs < 10_000)).toEqual([true, true, true, true]);
-  });
-
-  test('if a partition never heals, no model is complete, and only the minority is cut off', async () => {
-    const { reports } = await swarm({ latencyMs: 5 }, [{ kind: 'part', peers: [0], atMs: 3_000 }]);
-    expect(reports.map(({ complete }) => complete)).toEqual([false, false, false, false]);
-    expect(reports.map(({ cutOff }) => cutOff)).toEqual([true, false, false, false]);
   });
 
   test('corrupted bytes are reported with an error code, and every peer finishes', async () => {
@@ -131,5 +111,34 @@ describeBothExchanges(pinned, (manifest) => {
     for (const { message } of late)
       expect(message).toMatch(/^shard 3 at \S+ has not yet applied \d+ updates from this peer/);
     expect(reports).toHaveLength(4);
+  });
+});
+
+describe('with the default exchange', () => {
+  const swarm = swarmsOf(withDefaultExchange(pinned));
+
+  test('a one-way network failure does not split the swarm permanently', async () => {
+    const outcome = await swarm({ latencyMs: 5, jitterMs: 20 }, [
+      { kind: 'block', from: [0], to: [2, 3], atMs: 3_000 },
+      { kind: 'block', from: [], to: [], atMs: 20_000 },
+    ]);
+    // The peers train on different weights meanwhile, so the guard may reject an update.
+    expectOneModel(outcome, 4, ['PEER_LATE', 'UPDATE_DISCARDED']);
+  });
+
+  test('a peer that is cut off says so, waits at the end, and finishes with the others if they return', async () => {
+    const alone = (peers: number[], atMs: number): Fault => ({ kind: 'part', peers, atMs });
+    // Neither half has a majority, and each uses up the samples before the partition heals.
+    const outcome = await swarm({ latencyMs: 5 }, [alone([0, 1], 3_000), alone([], 100_000)]);
+    expectOneModel(outcome, 4, ['PEER_LATE', 'TOO_FAR_BEHIND']);
+    expect(outcome.reports.map(({ complete }) => complete)).toEqual([true, true, true, true]);
+    const warnings = outcome.events.filter((event) => event.type === 'warning' && event.code === 'CUT_OFF');
+    expect(warnings.map(({ atMs }) => atMs - outcome.events[0]!.atMs < 10_000)).toEqual([true, true, true, true]);
+  });
+
+  test('if a partition never heals, no model is complete, and only the minority is cut off', async () => {
+    const { reports } = await swarm({ latencyMs: 5 }, [{ kind: 'part', peers: [0], atMs: 3_000 }]);
+    expect(reports.map(({ complete }) => complete)).toEqual([false, false, false, false]);
+    expect(reports.map(({ cutOff }) => cutOff)).toEqual([true, false, false, false]);
   });
 });

@@ -24,12 +24,16 @@ export const fourPeers = {
   target: { value: 1 },
 } satisfies Partial<ScenarioDefinition>;
 
+export const withDefaultExchange = (pinned: Manifest): Manifest => ({
+  ...pinned,
+  exchange: resolveExchange({ ...pinned.exchange, strategy: 'adaptive' }),
+});
+
 /** Returns a manifest with its pinned plan, and the same with the default exchange, each under a name for test titles. */
 export function withBothExchanges(pinned: Manifest): [string, Manifest][] {
-  const exchange = resolveExchange({ ...pinned.exchange, strategy: 'adaptive' });
   return [
     ['a pinned plan', pinned],
-    ['the default exchange', { ...pinned, exchange }],
+    ['the default exchange', withDefaultExchange(pinned)],
   ];
 }
 

@@ -6,7 +6,7 @@ import { denseFp32Codec } from '../../../src/codecs/dense.ts';
 import { sleep } from '../../../src/system/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { named, rogueFrame, update } from './messages.ts';
-import { expectUnharmed, layout, PEERS, peersWarning, ROUNDS, SWARMS } from './swarm.ts';
+import { expectStoppedByProtocol, expectUnharmed, layout, PEERS, peersWarning, ROUNDS } from './swarm.ts';
 
 describe('a peer that floods', () => {
   test('with thousands of status messages per second is read at a bounded rate', async () => {
@@ -36,7 +36,7 @@ describe('a peer that floods', () => {
     const act = async (rogue: Rogue) => {
       for (let n = 0; n < 1000; n++) for (const peer of rogue.peers) void rogue.subscribe(peer).catch(() => {});
     };
-    const result = await expectUnharmed({ act });
+    const result = await expectStoppedByProtocol({ act });
     expect(peersWarning(result, 'PEER_SHUNNED')).toBe(PEERS);
   });
 
@@ -54,8 +54,8 @@ describe('a peer that floods', () => {
             .catch(() => {});
       }
     };
-    await expectUnharmed({ act });
-    expect(answers).toBeLessThan(20 * PEERS * SWARMS);
+    await expectStoppedByProtocol({ act });
+    expect(answers).toBeLessThan(20 * PEERS);
     expect(answers).toBeGreaterThan(0);
   });
 
@@ -69,7 +69,7 @@ describe('a peer that floods', () => {
         await sleep(rogue.clock, 10);
       }
     };
-    const result = await expectUnharmed({ act });
+    const result = await expectStoppedByProtocol({ act });
     expect(peersWarning(result, 'PEER_SHUNNED')).toBe(PEERS);
   });
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Rogue } from '../../support/rogue.ts';
 import { rogueOrigin, serving } from './messages.ts';
-import { expectUnharmed } from './swarm.ts';
+import { expectStoppedByProtocol, expectUnharmed } from './swarm.ts';
 
 test('a peer that only listens has no effect', async () => {
   const result = await expectUnharmed({ serve: serving(3, { kind: 'level' }) });
@@ -11,7 +11,7 @@ test('a peer that only listens has no effect', async () => {
 
 describe('a peer that stalls', () => {
   test('in its handshake is retried with backoff, and no peer waits for it', async () => {
-    const result = await expectUnharmed({ mute: true, act: (rogue) => rogue.keepSaying() });
+    const result = await expectStoppedByProtocol({ mute: true, act: (rogue) => rogue.keepSaying() });
     expect(result.reports[0]!.blockedSeconds).toBeLessThan(1);
     expect(result.events.some((event) => event.type === 'member' && event.member === 'rogue')).toBe(false);
   });

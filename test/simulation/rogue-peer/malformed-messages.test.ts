@@ -6,7 +6,7 @@ import type { SourceMessage } from '../../../protocols/updates/messages.ts';
 import { sleep } from '../../../src/system/clock.ts';
 import { type Rogue, sendSourceMessages } from '../../support/rogue.ts';
 import { rogueFrame, rogueOrigin, serving, update } from './messages.ts';
-import { expectUnharmed, PEERS, peersWarning, ROUNDS } from './swarm.ts';
+import { expectStoppedByProtocol, expectUnharmed, PEERS, peersWarning, ROUNDS } from './swarm.ts';
 
 describe('well-formed messages with nonsensical content', () => {
   test.each<[string, () => SourceMessage[]]>([
@@ -16,14 +16,14 @@ describe('well-formed messages with nonsensical content', () => {
     ['a number that was not given', () => [update(rogueFrame(3), 5)]],
     ['no frame at all', () => [update(Uint8Array.of(1, 2, 3))]],
   ])('%s close the feed each time, and eventually get the sender banned', async (_what, messages) => {
-    const result = await expectUnharmed({ serve: serving(2, ...messages()) });
+    const result = await expectStoppedByProtocol({ serve: serving(2, ...messages()) });
     for (const { vector } of result.reports) expect(vector[rogueOrigin()]).toBe(2);
     expect(peersWarning(result, 'MESSAGE_INVALID')).toBe(PEERS);
   });
 
   test('endlessly repeated sequence numbers are dropped', async () => {
     const repeated = Array.from({ length: 500 }, () => update(rogueFrame(1)));
-    const { reports } = await expectUnharmed({ serve: serving(2, ...repeated) });
+    const { reports } = await expectStoppedByProtocol({ serve: serving(2, ...repeated) });
     expect(reports[0]!.vector[rogueOrigin()]).toBe(2);
   });
 

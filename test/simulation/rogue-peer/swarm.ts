@@ -5,13 +5,12 @@ import type { Manifest } from '../../../trainer/manifest.ts';
 import { modelSpecOf } from '../../../trainer/models/model-spec.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import { runVirtualSwarm } from '../../support/trainer-swarm.ts';
-import { digits, fourPeers, prepared, samplesOf, withBothExchanges } from '../small-swarm.ts';
+import { digits, fourPeers, prepared, samplesOf, withDefaultExchange } from '../small-swarm.ts';
 import { type Behavior, intruder } from './intruder.ts';
 
 export const PEERS = fourPeers.peers;
 export const ROUNDS = 40;
-/** The number of swarms that `expectUnharmed` runs a behavior in. */
-export const SWARMS = 3;
+const LEAST_ROUNDS = 0.75 * ROUNDS;
 /** Maximum number of warnings about one rogue before it is banned: a few of each kind. */
 const MAX_WARNINGS = 12;
 /** Windows and rate limits bound the memory that a rogue can use. The swarm and TensorFlow.js use most of this. */
@@ -48,12 +47,16 @@ function swarmWith(behavior: Behavior, manifest: Manifest): Promise<VirtualSwarm
  * Checks that the rogue harms neither own loops, nor the built-in trainer with the default exchange or a pinned plan.
  * Returns the last of these runs.
  */
-export async function expectUnharmed(behavior: Behavior, { leastRounds = 0.75 * ROUNDS } = {}) {
+export async function expectUnharmed(behavior: Behavior, { leastRounds = LEAST_ROUNDS } = {}) {
   await expectLoopsUnharmed(behavior);
   const leastSteps = leastRounds * fourPeers.exchange.localSteps;
-  const [[, pinned], [, planned]] = withBothExchanges(manifest) as [[string, Manifest], [string, Manifest]];
-  await expectTrainersUnharmed(behavior, planned, leastSteps);
-  return expectTrainersUnharmed(behavior, pinned, leastSteps);
+  await expectTrainersUnharmed(behavior, withDefaultExchange(manifest), leastSteps);
+  return expectTrainersUnharmed(behavior, manifest, leastSteps);
+}
+
+/** Runs only the last swarm of `expectUnharmed`, for a behavior that the protocols stop before any exchange sees it. */
+export function expectStoppedByProtocol(behavior: Behavior) {
+  return expectTrainersUnharmed(behavior, manifest, LEAST_ROUNDS * fourPeers.exchange.localSteps);
 }
 
 /** Own loops wait in `finish` for every live peer that trains, so the rogue is cut off once they have taken their steps. */
