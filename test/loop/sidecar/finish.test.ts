@@ -1,6 +1,7 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
 import type { LinkSettings } from '../../../protocols/transports/simulated/link-settings.ts';
+import { addScaled } from '../../../src/kernels/elementwise.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { LoopInit, SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -35,7 +36,7 @@ function pull({ weights }: SimulatedLoop, entries: readonly number[], rate: numb
 }
 
 function nudge({ weights }: SimulatedLoop): void {
-  for (let at = 0; at < weights.length; at++) weights[at]! += 0.01 * target[at & (SIZE - 1)]!;
+  for (let at = 0; at < weights.length; at += SIZE) addScaled(weights.subarray(at, at + SIZE), target, 0.01);
 }
 
 const trainAll = (loops: readonly SimulatedLoop[], steps: number, entries: readonly number[], rate: number) =>

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { addScaled } from '../../../src/kernels/elementwise.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -10,11 +11,16 @@ const noise = (size: number, seed: string) => {
 const distance = (one: Float32Array, other: Float32Array) =>
   Math.sqrt(one.reduce((sum, value, i) => sum + (value - other[i]!) ** 2, 0) / one.length);
 const idle = () => {};
+/** Each step of a walk is a random window of this. */
+const steps = noise(2 ** 17, 'steps');
 
 /** Takes a random walk, most of which is still unpublished or in flight when it ends. */
 function wander({ weights, name }: SimulatedLoop): () => void {
   const random = seededRandom(name);
-  return () => weights.set(weights.map((value) => value + 0.03 * random.normal()));
+  return () => {
+    const from = random.below(steps.length - weights.length);
+    addScaled(weights, steps.subarray(from, from + weights.length), 0.3);
+  };
 }
 
 describe.each([64, 2 ** 16])('with %i weights', (size) => {

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { entriesIn } from '../../../loop/sidecar/syncing/entry-chunks.ts';
 import { BLOCK_POSITIONS, STRIP_POSITIONS, UpdateQueue } from '../../../peer/accumulator/update-queue.ts';
 import { createChunk } from '../../../peer/accumulator/vectors/replica-weights.ts';
+import { addScaled } from '../../../src/kernels/elementwise.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { runAtOnce } from '../../../src/support/sliced-task.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
@@ -164,12 +165,14 @@ scenario(
   2,
   { size: 2 ** 19, budget: 4000, stepMs: 500 },
   async (loops) => {
-    const random = seededRandom('head');
+    const [random, trained] = [seededRandom('head'), 2 ** 17];
+    const noise = Float32Array.from({ length: 2 * trained }, () => random.uniform() - 0.5);
     const train = (steps: number) =>
       Promise.all(
         loops.map((loop) =>
           loop.train(steps, () => {
-            for (let at = 0; at < 2 ** 17; at++) loop.weights[at]! += 1e-3 * (random.uniform() - 0.5);
+            const from = random.below(trained);
+            addScaled(loop.weights.subarray(0, trained), noise.subarray(from, from + trained), 1e-3);
           }),
         ),
       );

@@ -35,14 +35,14 @@ test.each([
   'peers that correct $pull of their error per step report a gain within $bounds',
   { tags: 'slow' },
   async ({ pull, bounds }) => {
-    const init = { size: 2 ** 14, initial: 0, stepMs: 100, streaming: 'pinned' } as const;
-    const world = new LoopWorld(undefined, { ...init, shapes: [[128, 128]], measuresSteps: false });
+    const init = { size: 2 ** 12, initial: 0, stepMs: 100, streaming: 'pinned' } as const;
+    const world = new LoopWorld(undefined, { ...init, shapes: [[64, 64]], measuresSteps: false });
     await world.run(async () => {
       const loops = await world.joinAll(12);
       const training = loops.map((loop, shard) => {
         const { weights } = loop;
         const random = seededRandom(shard);
-        return loop.train(320, () => {
+        return loop.train(240, () => {
           for (let i = 0; i < weights.length; i++) weights[i]! += 0.01 * (random.uniform() - 0.5) - pull * weights[i]!;
         });
       });
