@@ -141,9 +141,14 @@ describe('learning', { tags: 'slow' }, () => {
   });
 });
 
+/** A test of mixed peers runs the first two. The others differ from a default only in a formula, which has a contract test. */
+const TESTED_ELSEWHERE = ['even', '2:4', 'global', 'by-deviation', 'k-means-by-density', 'k-means-at-random'];
+const namesIn = (methods: ReadonlyMap<string, unknown>) =>
+  [...methods.keys()].filter((name) => !TESTED_ELSEWHERE.includes(name));
+
 test.each([
-  ...[...pruners.keys()].map((pruner) => ({ pruner, density: 0.15 })),
-  ...[...quantizers.keys()].map((quantizer) => ({ quantizer, density: 1 })),
+  ...namesIn(pruners).map((pruner) => ({ pruner, density: 0.15 })),
+  ...namesIn(quantizers).map((quantizer) => ({ quantizer, density: 1 })),
 ])('a streamed replica is compressed with %j', { tags: 'slow' }, async (method) => {
   const model = () =>
     sequential({

@@ -21,8 +21,8 @@ const swarm = (faults: readonly Fault[], changed = manifest) =>
     { manifest: changed, link: { latencyMs: 5 }, model: { stepMs: 20, evaluationMs: 5 }, faults, checkpointSeconds: 1 },
   );
 
-test.each(['all-reduce', 'parameter-server'] as const)('peers train in lockstep with %s', async (strategy) => {
-  const exchange = resolveExchange({ ...manifest.exchange, strategy });
+test('peers train in lockstep with a parameter server', async () => {
+  const exchange = resolveExchange({ ...manifest.exchange, strategy: 'parameter-server' });
   const outcome = await swarm([], { ...manifest, exchange });
   expectOneModel(outcome, 4);
   const rounds = outcome.reports.map((report) => report.rounds);

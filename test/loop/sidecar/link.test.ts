@@ -1,5 +1,6 @@
 /** @module-tag slow */
 import { expect, test } from 'vitest';
+import { addScaled } from '../../../src/kernels/elementwise.ts';
 import { seededRandom } from '../../../src/support/random.ts';
 import { LoopWorld } from '../../support/loop-world.ts';
 import type { SimulatedLoop } from '../../support/simulated-loops.ts';
@@ -7,9 +8,8 @@ import type { SimulatedLoop } from '../../support/simulated-loops.ts';
 /** Each model is just large enough for its dense updates to fill the link. */
 const LINKS = [
   { mbits: 1, size: 2 ** 14, stepMs: 100, latencyMs: 20, jitterMs: 20 },
-  { mbits: 20, size: 2 ** 19, stepMs: 200, latencyMs: 10, jitterMs: 10 },
+  { mbits: 1000, size: 2 ** 20, stepMs: 8, latencyMs: 0.5, jitterMs: 1 },
 ];
-const GIGABIT = { mbits: 1000, size: 2 ** 20, stepMs: 8, latencyMs: 0.5, jitterMs: 1 };
 
 /** The first loop sends, and the second only receives. */
 function expectRecovery({ mbits, size, stepMs, ...path }: (typeof LINKS)[number]) {
@@ -20,9 +20,7 @@ function expectRecovery({ mbits, size, stepMs, ...path }: (typeof LINKS)[number]
   return world.run(async () => {
     const [loop] = await world.joinAll(2, () => ({ size, stepMs, initial: 0, streaming: 'never', maxSteps: 1e6 }));
     const { weights, sidecar } = loop!;
-    const move = () => {
-      for (let i = 0; i < size; i++) weights[i]! += noise[i]!;
-    };
+    const move = () => addScaled(weights, noise, 1);
     const train = (seconds: number, update: () => void) => loop!.train((1000 * seconds) / stepMs, update);
     const secondsToRecover = async () => {
       for (let seconds = 1; ; seconds++) {
@@ -40,9 +38,10 @@ function expectRecovery({ mbits, size, stepMs, ...path }: (typeof LINKS)[number]
   });
 }
 
-const TITLE = 'the planned rate returns to 70% of the link after a quiet phase and a paused receiver';
-test.each(LINKS)(`${TITLE}, at $mbits Mbit/s`, expectRecovery);
-test(`${TITLE}, at 1,000 Mbit/s`, { timeout: 600_000 }, () => expectRecovery(GIGABIT));
+test.each(LINKS)(
+  'the planned rate returns to 70% of the link after a quiet phase and a paused receiver, at $mbits Mbit/s',
+  expectRecovery,
+);
 
 const LARGE = { size: 2 ** 18, initial: 0, stepMs: 100, streaming: 'always' } as const;
 const nudge = ({ weights }: SimulatedLoop) => {

@@ -421,7 +421,10 @@ describe('at the end', () => {
     );
   }
 
-  scenario('peers that are not neighbors in the gossip topology end with one model', async (world) => {
-    await finishAll(await world.joinAll(24), 10);
+  test('peers that are not neighbors in the gossip topology end with one model', () => {
+    const world = new LoopWorld(undefined, { streaming: 'always' });
+    return world.run(async () => {
+      await finishAll(await world.joinAll(24), 10);
+    });
   });
 });

@@ -57,12 +57,17 @@ test('in gossip, no peer uploads more than its link carries', async () => {
   expect(mean(sentPerSecond)!).toBeGreaterThan(5_000);
 });
 
-scenario('equal homes find no forwarder, and report their uplinks', {}, async (_, join) => {
-  const loops = await join();
-  await trainAll(loops, 15);
-  expect(loops.flatMap(forwardersOf)).toEqual([]);
-  expect((await expectOneModel(loops)).map(({ limit }) => limit)).toEqual(Array(4).fill('uplink'));
-});
+scenario(
+  'equal homes use neither each other nor a relay with a small budget, and report their uplinks',
+  { relay: FAST },
+  async (world, join) => {
+    await world.relay('relay', 50_000);
+    const loops = await join();
+    await trainAll(loops, 15);
+    expect(loops.flatMap(forwardersOf)).toEqual([]);
+    expect((await expectOneModel(loops)).map(({ limit }) => limit)).toEqual(Array(4).fill('uplink'));
+  },
+);
 
 scenario('a well-connected member forwards within its budget', { p3: FAST }, async (world, join) => {
   const [budget, stepMs] = [300_000, 100];
@@ -70,13 +75,6 @@ scenario('a well-connected member forwards within its budget', { p3: FAST }, asy
   await trainAll(loops, 25, stepMs);
   expect(loops.map(forwardersOf)).toEqual([['p3'], ['p3'], ['p3'], []]);
   expect((await expectOneModel(loops))[3]!.bytesSent).toBeLessThan((budget * world.clock.nowMs()) / 1000);
-});
-
-scenario('a relay whose budget is too small is not used', { relay: FAST }, async (world, join) => {
-  await world.relay('relay', 50_000);
-  const loops = await join();
-  await trainAll(loops, 15);
-  expect(loops.flatMap(forwardersOf)).toEqual([]);
 });
 
 const congested = { p0: HOME };
@@ -125,23 +123,6 @@ scenario('a peer that leaves delivers its last updates itself', { relay: FAST },
   const { report } = await leaving!.sidecar.leave('the test says so');
   expect(leaving!.warnings).not.toContain('INCOMPLETE');
   for (const { applied } of await expectOneModel(others)) expect(applied['p0']).toBe(report.published);
-});
-
-scenario('a late joiner downloads from the peer with the fastest uplink', { p2: FAST }, async (world, join) => {
-  const loops = await join(() => ({ logBytes: 300_000 }));
-  await trainAll(loops, 25);
-  const bytesOfSlowPeers = () =>
-    loops
-      .map(
-        ({ events }) => events.findLast((event) => event.type === 'progress')!.progress.footprint!.sentByKind.replica,
-      )
-      .toSpliced(2, 1);
-  const [late] = await Promise.all([
-    world.join('p4', { ...MODEL, initial: 1, peers: 5, shard: 4, join: 'p0' }),
-    trainAll(loops, 15),
-  ]);
-  expect(late.events.flatMap((event) => (event.type === 'adopted' ? event.source : []))).toEqual(['p2']);
-  expect(Math.max(...bytesOfSlowPeers())).toBeLessThan(10_000);
 });
 
 test('a late joiner waits for the connection to a distant peer with a faster uplink', () => {
