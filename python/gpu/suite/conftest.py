@@ -91,20 +91,25 @@ def fork_peers(tmp_path, reserved_port):
     def run_peer(function, **variables):
         # The garbage collector would copy the pages of all modules.
         gc.freeze()
+        # Without xdist, PyTorch was imported before OMP_NUM_THREADS was set, and its idle threads would spin.
+        torch.set_num_threads(1)
         os.chdir(tmp_path)
-        os.environ.update(MURMUR_PEERS="2", **variables)
+        os.environ.update(variables)
         function()
 
-    def fork_peers(function):
+    def place_of(shard, are_ranks):
+        if are_ranks:
+            master = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(reserved_port)}
+            return {"WORLD_SIZE": "2", "RANK": shard, "LOCAL_RANK": shard, **master}
+        first = f"127.0.0.1:{reserved_port}"
+        addresses = {"MURMUR_LISTEN": first} if shard == "0" else {"MURMUR_LISTEN": "127.0.0.1:0", "MURMUR_JOIN": first}
+        return {"MURMUR_PEERS": "2", "MURMUR_SHARD": shard, **addresses}
+
+    def fork_peers(function, are_ranks):
         # Every optimizer imports it.
         importlib.import_module("torch._dynamo")
-        first = f"127.0.0.1:{reserved_port}"
-        places = [
-            {"MURMUR_SHARD": "0", "MURMUR_LISTEN": first},
-            {"MURMUR_SHARD": "1", "MURMUR_LISTEN": "127.0.0.1:0", "MURMUR_JOIN": first},
-        ]
         fork = multiprocessing.get_context("fork")
-        peers = [fork.Process(target=run_peer, args=[function], kwargs=place) for place in places]
+        peers = [fork.Process(target=run_peer, args=[function], kwargs=place_of(shard, are_ranks)) for shard in "01"]
         with contextlib.ExitStack() as stack:
             for peer in peers:
                 peer.start()

@@ -23,6 +23,9 @@ DEVICE = "cuda" if torch.cuda.is_available() else "cpu"
 WIDTH, STEPS = (512, 300) if DEVICE == "cuda" else (64, 120)
 # The narrower models of the CPU need higher learning rates.
 RATE_SCALE = 1 if DEVICE == "cuda" else 4
+MLP_BLOCKS, LLAMA_LAYERS = (4, 3) if DEVICE == "cuda" else (1, 1)
+# Either makes a model too large to be synced whole.
+TABLE_ROWS = 200_000 if DEVICE == "cuda" else 132_000
 VOCABULARY = 512
 # On a CPU, Inductor would spend a minute in the C++ compiler.
 BACKEND = "inductor" if DEVICE == "cuda" else "aot_eager"
@@ -35,14 +38,14 @@ MESSAGES = []
 logging.getLogger("murmuration").addFilter(lambda record: MESSAGES.append(record.getMessage()) or True)
 
 
-def mlp(sparse=False):
+def mlp(sparse=False, blocks=MLP_BLOCKS):
     hidden = [
         each
-        for _ in range(4)
+        for _ in range(blocks)
         for each in (nn.Linear(WIDTH, 4 * WIDTH), nn.GELU(), nn.Linear(4 * WIDTH, WIDTH), nn.LayerNorm(WIDTH))
     ]
     return nn.Sequential(
-        nn.Embedding(200_000 if sparse else VOCABULARY, WIDTH, sparse=sparse), *hidden, nn.Linear(WIDTH, VOCABULARY)
+        nn.Embedding(TABLE_ROWS if sparse else VOCABULARY, WIDTH, sparse=sparse), *hidden, nn.Linear(WIDTH, VOCABULARY)
     ).to(DEVICE)
 
 
@@ -167,7 +170,8 @@ def no_waits():
 
 
 def sparse_table():
-    model = mlp(sparse=True)
+    # With fewer blocks, SGD would end too near the bound on the loss.
+    model = mlp(sparse=True, blocks=4)
     loop(model, torch.optim.SGD(model.parameters(), 0.05))
 
 
@@ -205,7 +209,8 @@ def roll_back():
 
 
 def compressed():
-    model = mlp()
+    # The embedding stays dense, so it must be a small part of the model.
+    model = mlp(blocks=4)
     optimizer = adamw(model)
     options = {"sparsity": "2:4", "bits": 4} if os.environ["MURMUR_SHARD"] == "1" else {}
     swarm = murmuration.join(model, optimizer, seed=1, max_steps=STEPS, **options)
@@ -216,7 +221,7 @@ def compressed():
         time.sleep(PAUSE_SECONDS)
     summary, path = swarm.finish(), Path(f"{swarm.shard}.mur")
     swarm.save(path)
-    murmuration.load(loaded := mlp(), path)
+    murmuration.load(loaded := mlp(blocks=4), path)
     figures = {"zeros": (model[1].weight == 0).float().mean().item(), "file_bytes": path.stat().st_size}
     report(summary, model.parameters(), loss=score(model), loaded_loss=score(loaded), **figures)
 
@@ -260,7 +265,7 @@ def trainer(adapt=lambda model: model, rate=3e-4):
         vocab_size=VOCABULARY,
         hidden_size=WIDTH,
         intermediate_size=3 * WIDTH,
-        num_hidden_layers=3,
+        num_hidden_layers=LLAMA_LAYERS,
         num_attention_heads=8,
         initializer_range=WIDTH**-0.5,
     )
@@ -371,7 +376,7 @@ def jax_loop():
 
 
 def ddp():
-    """Runs under torchrun. NCCL refuses two ranks on one GPU."""
+    """Runs as a rank of torchrun. NCCL refuses two ranks on one GPU."""
     torch.distributed.init_process_group("gloo")
     model = nn.parallel.DistributedDataParallel(mlp())
     optimizer = adamw(model)

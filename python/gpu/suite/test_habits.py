@@ -10,6 +10,7 @@ import pytest
 SCRIPT = Path(habits.__file__)
 MURMUR = sys.executable, "-m", "murmuration"
 EXEC = *MURMUR, "exec", "--peers=2", "--", sys.executable
+TORCHRUN = sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node=2"
 # These are true of a correct loop on a slow or busy machine.
 ABOUT_SPEED = {"SLOWER_THAN_ONE_MACHINE", "SIDECAR_TOO_SLOW", "LINK_TOO_SLOW", "PEER_LATE", "SCORES_LEFT_OUT"}
 
@@ -24,11 +25,11 @@ def faults_of(peer):
 def train(run, fork_peers, tmp_path, record_property):
     """Returns what each peer has reported, after the checks that hold for all loops."""
 
-    def train(habit, *launcher):
-        if launcher or habits.DEVICE == "cuda":
-            run(*(launcher or EXEC), SCRIPT, habit.__name__)
+    def train(habit, are_ranks=False):
+        if habits.DEVICE == "cuda":
+            run(*(TORCHRUN if are_ranks else EXEC), SCRIPT, habit.__name__)
         else:
-            fork_peers(habit)
+            fork_peers(habit, are_ranks)
         peers = [json.loads((tmp_path / f"result-{shard}.json").read_text()) for shard in range(2)]
         record_property("peers", peers)
         assert peers[0]["fingerprint"] == peers[1]["fingerprint"]
@@ -51,9 +52,7 @@ def test_peers_learn_and_end_with_equal_weights(habit, train):
 
 
 def test_the_ranks_of_a_ddp_job_end_with_equal_weights(train):
-    first, second = train(
-        habits.ddp, sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node=2"
-    )
+    first, second = train(habits.ddp, are_ranks=True)
     assert first["digest"] == second["digest"]
 
 
