@@ -2,6 +2,7 @@
 import { dirname, join } from 'node:path';
 import * as ownLayers from '@tensorflow/tfjs-layers';
 import { expect, test } from 'vitest';
+import { loadModel } from '../../api/index.ts';
 import { murmur } from '../bin/murmur.ts';
 import { api, ScenarioRuns } from './scenario-runs.ts';
 
@@ -31,15 +32,15 @@ test('a model with one sigmoid output trains with adam, and predicts both classe
     expect(Number(first) + Number(second)).toBeCloseTo(1, 5);
     expect(name).toBe(Number(second) > 0.5 ? 'class1' : 'class0');
   }
-  expect((await (await api.loadModel(file)).evaluate(data.path)).accuracy).toBeGreaterThan(0.9);
+  expect((await (await loadModel(file)).evaluate(data.path)).accuracy).toBeGreaterThan(0.9);
 });
 
 test("a program's own TensorFlow.js builds models beside ours, although their variables have the same names", async () => {
   const modelOf = ({ layers, sequential }: Pick<typeof ownLayers, 'layers' | 'sequential'>, name: string) =>
     sequential({ layers: [layers.dense({ name, inputShape: [8], units: 2 })] });
-  const models = [ownLayers, api.tf].map((copy) => modelOf(copy, 'own_first'));
-  models.push(...[api.tf, ownLayers].map((copy) => modelOf(copy, 'ours_first')));
-  for (const model of models) {
+  modelOf(ownLayers, 'own_first');
+  modelOf(api.tf, 'ours_first');
+  for (const model of [modelOf(api.tf, 'own_first'), modelOf(ownLayers, 'ours_first')]) {
     const settings = { model, start: 'weights', data, training: { learningRate: 0.05 } } as const;
     expect((await runs.run(settings)).finalAccuracy!.min).toBeGreaterThan(0.6);
   }

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
+import { loadModel } from '../../api/index.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import { api, STILL } from './scenario-runs.ts';
 import { WarmRuns } from './warm-runs.ts';
@@ -43,7 +44,7 @@ test.each(Object.entries(kinds))(
     const next = await runs.run({ ...common, ...STILL, seed: 2, start: first.file });
     expect([next.peers[0]!.loss, next.warnings]).toEqual([expect.closeTo(first.peers[0]!.loss!, 4), []]);
 
-    const model = await api.loadModel(next.file);
+    const model = await loadModel(next.file);
     const unseen = await model.evaluate(other);
     expect([unseen.samples, unseen.warnings?.filter((each) => each.includes('trained on')) ?? []]).toEqual([
       samples,
@@ -78,6 +79,6 @@ test('a run on reordered rows warns that it cannot keep the held-out ones', asyn
 
 test('a released file still identifies its training rows', async () => {
   const released = (name: string) => fileURLToPath(new URL(`../released/mur-holdout/${name}`, import.meta.url));
-  const { warnings } = await (await api.loadModel(released('0.mur'))).evaluate(released('rows.csv'));
+  const { warnings } = await (await loadModel(released('0.mur'))).evaluate(released('rows.csv'));
   expect(warnings).toEqual([expect.stringContaining('the model was trained on most of these rows')]);
 });

@@ -3,9 +3,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { api, ScenarioRuns, STILL } from './scenario-runs.ts';
+import { loadModel } from '../../api/index.ts';
+import { STILL } from './scenario-runs.ts';
+import { WarmRuns } from './warm-runs.ts';
 
-const runs = new ScenarioRuns();
+const runs = new WarmRuns();
 
 test('a small loss is in summary.json and the report, and a lost class is refused', async () => {
   for (let at = 0; at < 120; at++) runs.image(`pets/${at % 2 ? 'cat' : 'dog'}/${at}.png`, 4, () => 255 - at);
@@ -27,7 +29,7 @@ test('a small loss is in summary.json and the report, and a lost class is refuse
 });
 
 test('an evaluation counts the rows that it cannot score, and refuses a missing shard', async () => {
-  const model = await api.loadModel(fileURLToPath(new URL('../released/mur-holdout/0.mur', import.meta.url)));
+  const model = await loadModel(fileURLToPath(new URL('../released/mur-holdout/0.mur', import.meta.url)));
   const [header, ...rows] = readFileSync(new URL('../released/mur-holdout/rows.csv', import.meta.url), 'utf8').split(
     '\n',
   );

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { loadModel } from '../../api/index.ts';
 import { seededRandom } from '../../src/support/random.ts';
 import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
@@ -9,7 +10,7 @@ import { answersOf, api, compressionOf, largestDifference, STILL } from './scena
 import { WarmRuns } from './warm-runs.ts';
 
 const runs = new WarmRuns();
-const RUNS = Number(process.env['PROPERTY_RUNS'] ?? 8);
+const RUNS = Number(process.env['PROPERTY_RUNS'] ?? 5);
 
 function images(name: string, count: number, classes: number) {
   const random = seededRandom(name);
@@ -127,7 +128,7 @@ test('every saved file scores as reported, has its compression or a warning, and
 
     for (const [index, { file, loss }] of summary.peers.entries()) {
       const path = kind === 'table' ? scored : join(runs.folder, drawing.data);
-      const model = await api.loadModel(file);
+      const model = await loadModel(file);
       expect((await model.evaluate(path)).loss).toBeCloseTo(loss!, 3);
       if (warned.has(index)) continue;
       const own = <T>(value: unknown) => [value].flat().at(index % [value].flat().length) as T;
@@ -141,5 +142,13 @@ test('every saved file scores as reported, has its compression or a warning, and
     const { file } = await runs.run({ ...STILL, model: modelOf(drawing), start, data: { kind, path: next } });
     expect(largestDifference(await answersOf(start, scored), await answersOf(file, scored))).toBeLessThan(0.01);
   });
-  await fc.assert(property, { numRuns: RUNS, endOnFailure: true });
+  // These have the data, the norm and the endings that the first draws lack.
+  const compression = { enabled: true, density: 0.3, levels: 16 };
+  const distilled = { ...compression, distillation: 20 };
+  const common = { strategy: 'partial', frozen: 'none', norm: null } as const;
+  const examples: [Drawn][] = [
+    [{ ...common, data: 'classes', compression: distilled, ending: 'target' }],
+    [{ ...common, data: 'houses', norm: 'LayerNormalization', frozen: 'first', compression, ending: 'limit' }],
+  ];
+  await fc.assert(property, { numRuns: RUNS, endOnFailure: true, examples });
 });

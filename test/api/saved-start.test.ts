@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import type { layers } from '@tensorflow/tfjs-layers';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { loadModel } from '../../api/index.ts';
 import type { Random } from '../../src/support/random.ts';
 import { transformer } from '../../trainer/models/transformer.ts';
 import type { DataShapes } from '../../trainer/models/zoo.ts';
@@ -60,7 +61,7 @@ describe('a model of a table', () => {
 
   test('learns other classes with a new head', async () => {
     const run = await runs.run({ start, newHead: true, data: others, limits: { epochs: 10 } });
-    expect((await api.loadModel(run.file)).outputs).toEqual(['melon', 'pear']);
+    expect((await loadModel(run.file)).outputs).toEqual(['melon', 'pear']);
     expect(run.finalAccuracy!.min).toBeGreaterThan(0.9);
   });
 });

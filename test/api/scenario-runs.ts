@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { encode } from 'fast-png';
 import { afterAll } from 'vitest';
 import type * as Api from '../../api/index.ts';
+import { loadModel } from '../../api/index.ts';
 import { type Random, seededRandom } from '../../src/support/random.ts';
 import { parametersOf } from '../../trainer/formats/mur/container.ts';
 import { openContainer } from '../../trainer/machine/container-file.ts';
@@ -79,7 +80,7 @@ export const STILL = { peers: 1, training: { learningRate: 1e-9 }, limits: { sam
 
 /** Returns a model's answers as numbers: the index and probability of a class, values, or the loss of a text. */
 export async function answersOf(file: string, path: string): Promise<number[]> {
-  const model = await api.loadModel(file);
+  const model = await loadModel(file);
   const { predictions } = await model.predict(path);
   return predictions.flatMap(({ class: name, certainty, values = {}, loss }) => [
     ...(name === undefined ? [] : [model.outputs.indexOf(name), certainty!]),

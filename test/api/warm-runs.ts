@@ -1,41 +1,21 @@
-import { afterAll } from 'vitest';
 import type { RunOptions } from '../../api/index.ts';
 import { libraryComponents, scenarioOf, withAbsoluteFiles } from '../../api/support.ts';
-import { startWorker, ThreadCalls } from '../../src/system/thread-calls.ts';
 import type { ScenarioDefinition } from '../../trainer/resolver/define-scenario.ts';
 import { runScenario } from '../../trainer/run/run-scenario.ts';
 import { TrainerThreadPool } from '../../trainer/simulator/thread-pool.ts';
 import { ScenarioRuns } from './scenario-runs.ts';
 
-/** A thread cannot start from the sources. */
-class BuiltThreadPool extends TrainerThreadPool {
-  readonly #idle: ThreadCalls[] = [];
-
-  override take(): ThreadCalls {
-    const module = new URL('../../dist/trainer/simulator/start-thread.js', import.meta.url);
-    return this.#idle.pop() ?? new ThreadCalls(startWorker(module));
-  }
-
-  override async release(thread: ThreadCalls): Promise<void> {
-    if (thread.isIdle) this.#idle.push(thread);
-    else await thread.stop();
-  }
-
-  override async close(): Promise<void> {
-    await Promise.all(this.#idle.splice(0).map((thread) => thread.stop()));
-  }
-}
-
 /**
- * Simulations that share their trainer thread, as those of a comparison do, because starting one takes longer than a
- * small run. The thread keeps the last data set, so a test must not change a file between two runs.
+ * Simulations that train in this thread, as those of the command do, because starting another takes longer than a
+ * small run. The last data set is kept, so a test must not change a file between two runs.
  */
 export class WarmRuns extends ScenarioRuns {
-  readonly #threads = new BuiltThreadPool();
+  readonly #threads = new TrainerThreadPool({ includesOwnThread: true });
 
   constructor() {
     super();
-    afterAll(() => this.#threads.close());
+    // Further threads could not start from the sources.
+    this.#threads.processors = 1;
   }
 
   protected override async train(definition: ScenarioDefinition, options: RunOptions & { out: string }) {

@@ -4,6 +4,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
+import { loadModel } from '../../api/index.ts';
 import type { RunEvent } from '../../runner/events/event-sink.ts';
 import { escapeHtml } from '../../runner/results/report/page.ts';
 import type { Simulation } from '../../src/config/simulation.ts';
@@ -95,7 +96,7 @@ async function expectPeersAsInEvents({ peers }: Summary, events: readonly RunEve
     }
     expect([peer.cutOff ?? false, peer.accuracy]).toEqual([last.report.cutOff, last.report.accuracy]);
     expect(statSync(peer.file!).size).toBe(peer.replicaBytes);
-    expect((await (await api.loadModel(peer.file)).evaluate(testPath)).loss).toBeCloseTo(peer.loss!, 3);
+    expect((await (await loadModel(peer.file)).evaluate(testPath)).loss).toBeCloseTo(peer.loss!, 3);
   }
 }
 

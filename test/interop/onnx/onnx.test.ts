@@ -30,7 +30,7 @@ import { restructured } from '../../../trainer/models/structures.ts';
 import { transformer } from '../../../trainer/models/transformer.ts';
 import { topologyOf } from '../../../trainer/models/zoo.ts';
 import { builtInNames, loadScenario } from '../../../trainer/resolver/load.ts';
-import { ScenarioRuns } from '../../api/scenario-runs.ts';
+import { WarmRuns } from '../../api/warm-runs.ts';
 import { murmur } from '../../bin/murmur.ts';
 import { pixelsOf } from '../../support/digits-folder.ts';
 import { chain, layer } from '../../support/layer-examples.ts';
@@ -39,7 +39,7 @@ import { codeOfGuide, colorPng, expectAnswer, imageClassifier } from './guide.ts
 import { layerModels, quantized, randomModel, withTensors } from './models.ts';
 
 const onWasm = openCompute({ backend: 'wasm' });
-const runs = new ScenarioRuns();
+const runs = new WarmRuns();
 let exported: Exports;
 beforeAll(() => {
   exported = new Exports();
