@@ -84,20 +84,22 @@ describe('run', () => {
     expect(result.scored).toBe(500);
   });
 
-  test.each(['real', 'simulated'])('a %s run that is aborted throws its partial summary', async (mode) => {
+  test('throws its partial summary if it is aborted, and stops and rethrows if onEvent throws', async () => {
     const result = await inProgram(`
-      const stop = new AbortController();
-      const onEvent = ({ type }) => type === 'evaluation' && stop.abort('enough');
-      const error = await api.run(${endless}, { mode: '${mode}', onEvent, signal: stop.signal }).catch((error) => error);
-      return [error.code, error.cause, error.summary.converged];`);
-    expect(result).toEqual(['ABORT_ERR', 'enough', false]);
-  });
-
-  test('stops and rethrows if onEvent throws', async () => {
-    const result = await inProgram(`
+      const abort = async (options) => {
+        const stop = new AbortController();
+        const onEvent = ({ type }) => type === 'evaluation' && stop.abort('enough');
+        const error = await api.run(${endless}, { ...options, onEvent, signal: stop.signal }).catch((error) => error);
+        return [error.code, error.cause, error.summary.converged];
+      };
       const onEvent = ({ type }) => { if (type === 'listening') throw new Error('mine'); };
-      return api.run(${endless}, { processes: 1, onEvent }).catch((error) => error.message);`);
-    expect(result).toBe('mine');
+      return {
+        real: await abort({ mode: 'real', processes: 1 }),
+        simulated: await abort({ mode: 'simulated' }),
+        thrown: await api.run(${endless}, { processes: 1, onEvent }).catch((error) => error.message),
+      };`);
+    const aborted = ['ABORT_ERR', 'enough', false];
+    expect(result).toEqual({ real: aborted, simulated: aborted, thrown: 'mine' });
   });
 });
 

@@ -31,17 +31,14 @@ function descent(steps: number, { gainOf = (_shard: number): number => 1, isUntr
   };
 }
 
-test('copies of a loop train to one model', async () => {
-  const results = await simulateLoop(descent(300), { peers: 3, stepMs: 100, latencyMs: 20 });
+test('copies of a loop train to one model, and a slower link carries fewer bytes', async () => {
+  const over = (uplinkMbits: number) =>
+    simulateLoop(descent(200), { peers: 3, stepMs: 50, latencyMs: 20, uplinkMbits });
+  const results = await over(100);
   expect(errorOf(results[0]!.w)).toBeLessThan(0.005);
   for (const { summary, w, warnings } of results)
     expect([summary?.complete, w, warnings]).toEqual([true, results[0]!.w, []]);
-});
-
-test('a slower link carries fewer bytes', async () => {
-  const bytesOver = async (uplinkMbits: number) =>
-    (await simulateLoop(descent(200), { peers: 3, stepMs: 50, uplinkMbits }))[0]!.summary!.bytesSent;
-  expect(await bytesOver(0.02)).toBeLessThan(0.5 * (await bytesOver(100)));
+  expect((await over(0.02))[0]!.summary!.bytesSent).toBeLessThan(0.5 * results[0]!.summary!.bytesSent);
 });
 
 test('an error of the loop and a wrong option are passed on', async () => {
@@ -53,24 +50,15 @@ test('an error of the loop and a wrong option are passed on', async () => {
   );
 });
 
-test('untrusted loops expel a peer that climbs the loss', async () => {
-  const gainOf = (shard: number) => (shard === 4 ? -4 : 1);
+test('untrusted loops expel a peer that climbs the loss, and do not count it as a missing site', async () => {
+  const gainOf = (shard: number) => (shard === 3 ? -4 : 1);
   const run = (steps: number, isUntrusted: boolean) =>
-    simulateLoop(descent(steps, { gainOf, isUntrusted }), { peers: 5, stepMs: 100 });
+    simulateLoop(descent(steps, { gainOf, isUntrusted }), { peers: 4, stepMs: 100 });
   expect(errorOf((await run(120, false))[0]!.w)).toBeGreaterThan(0.02);
-  const honest = (await run(300, true)).slice(0, 4);
+  const honest = (await run(300, true)).slice(0, 3);
   for (const { summary, w } of honest) {
     expect(summary?.warnings).toContain('PEER_EXPELLED');
     expect(w).toEqual(honest[0]!.w);
-    expect(errorOf(w)).toBeLessThan(0.005);
-  }
-});
-
-test('a peer that has been expelled does not count as a missing site', async () => {
-  const gainOf = (shard: number) => (shard === 3 ? -4 : 1);
-  const results = await simulateLoop(descent(300, { gainOf, isUntrusted: true }), { peers: 4, stepMs: 100 });
-  for (const { summary, w } of results.slice(0, 3)) {
-    expect(summary?.warnings).toContain('PEER_EXPELLED');
     expect(errorOf(w)).toBeLessThan(0.005);
   }
 });

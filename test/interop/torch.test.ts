@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { seededRandom } from '../../src/support/random.ts';
 import { createCompute } from '../../trainer/compute/tensorflow/tensorflow-compute.ts';
 import { imagePreparation } from '../../trainer/data/images/normalization.ts';
@@ -20,7 +20,7 @@ import { murmur } from '../bin/murmur.ts';
 
 const script = fileURLToPath(new URL('./torch_networks.py', import.meta.url));
 const python = process.env['MURMUR_PYTHON'] ?? 'python3';
-const hasTorch = spawnSync(python, ['-c', 'import torch, safetensors']).status === 0;
+const FIND_TORCH = "from importlib.util import find_spec; assert find_spec('torch') and find_spec('safetensors')";
 
 const convolutions = network(
   [8, 8, 3],
@@ -74,24 +74,31 @@ const cases: Record<'images' | 'text', Case> = {
   },
 };
 
-describe('PyTorch reproduces our outputs from the exported file of', () => {
-  test.for(Object.entries(cases))('%s', async ([kind, { network, usage, raw, inputs }], { skip }) => {
-    if (!hasTorch) return skip(`${python} has no torch and safetensors: name one that does with MURMUR_PYTHON`);
-    const { topology, layout } = modelSpecOf(network.toJSON());
-    const random = seededRandom(kind);
-    // Perturb all parameters, so that biases, gains and statistics are not at their initial values.
-    const parameters = initialParameters(layout, random).map((entry) => entry + 0.2 * random.uniform());
-    const tensors = layout.tensors.map(({ offset, size }) => parameters.slice(offset, offset + size));
-    const container = { model: { name: kind, topology }, fingerprint: '0123456789abcdef', tensors, usage };
-    await writeFile(join(folder, `${kind}.mur`), encodeContainer(container));
-    await writeFile(join(folder, kind), raw);
-    const file = `${kind}.safetensors`;
-    const exported = await murmur(['export', `${kind}.mur`, '--to', 'safetensors', '--out', file], folder);
-    expect(exported).toMatchObject({ status: 0, stderr: '' });
+/** Exports a model with random weights next to its raw samples, and returns it. */
+async function exportCase(kind: string, { network, usage, raw }: Case) {
+  const { topology, layout } = modelSpecOf(network.toJSON());
+  const random = seededRandom(kind);
+  // Perturb all parameters, so that biases, gains and statistics are not at their initial values.
+  const parameters = initialParameters(layout, random).map((entry) => entry + 0.2 * random.uniform());
+  const tensors = layout.tensors.map(({ offset, size }) => parameters.slice(offset, offset + size));
+  const container = { model: { name: kind, topology }, fingerprint: '0123456789abcdef', tensors, usage };
+  await writeFile(join(folder, `${kind}.mur`), encodeContainer(container));
+  await writeFile(join(folder, kind), raw);
+  const ended = await murmur(['export', `${kind}.mur`, '--to', 'safetensors', '--out', `${kind}.safetensors`], folder);
+  expect(ended).toMatchObject({ status: 0, stderr: '' });
+  return { topology, parameters };
+}
 
-    const told = spawnSync(python, [script, kind, file, kind], { cwd: folder, encoding: 'utf8' });
-    expect([told.status, told.stderr]).toEqual([0, '']);
-    const { outputs, likeliest } = JSON.parse(told.stdout) as { outputs: number[]; likeliest: string };
+test('PyTorch reproduces our outputs from the exported files of an image and a text model', async ({ skip }) => {
+  const hasTorch = spawnSync(python, ['-c', FIND_TORCH]).status === 0;
+  skip(!hasTorch, `${python} has no torch and safetensors: name one that does with MURMUR_PYTHON`);
+  const models = await Promise.all(
+    Object.entries(cases).map(async ([kind, given]) => ({ kind, ...given, ...(await exportCase(kind, given)) })),
+  );
+  const told = spawnSync(python, [script, ...Object.keys(cases)], { cwd: folder, encoding: 'utf8' });
+  expect([told.status, told.stderr]).toEqual([0, '']);
+  for (const { kind, usage, inputs, topology, parameters } of models) {
+    const { outputs, likeliest } = JSON.parse(told.stdout)[kind] as { outputs: number[]; likeliest: string };
     const compute = await createCompute({ topology, backend: 'wasm' });
     const samples = { count: kind === 'text' ? 1 : 4, inputs: inputs() };
     const expected = await compute.outputs(parameters, samples);
@@ -99,9 +106,9 @@ describe('PyTorch reproduces our outputs from the exported file of', () => {
     const largest = Math.max(...expected.map(Math.abs));
     expect(largest).toBeGreaterThan(0.1);
     const apart = expected.map((output, at) => Math.abs(output - outputs[at]!) / largest);
-    expect(Math.max(...apart)).toBeLessThan(1e-5);
+    expect(Math.max(...apart), kind).toBeLessThan(1e-5);
     const names = usage.preparation.outputs ?? characters;
     const first = expected.subarray(0, names.length);
     expect(likeliest).toBe(names[first.indexOf(Math.max(...first))]);
-  });
+  }
 });

@@ -1,9 +1,13 @@
 """Runs inference on raw data with a model from `murmur export --to safetensors`, using only the exported file.
 
-python torch_networks.py images FILE PIXELS     one byte per pixel, image after image
-python torch_networks.py text FILE TEXT         a text as long as the model's context
+python torch_networks.py KIND...
 
-Prints the outputs as JSON, and the name of the likeliest one of the first sample.
+For each kind, it reads the model KIND.safetensors and the data in the file KIND:
+
+images     one byte per pixel, image after image
+text       a text as long as the model's context
+
+Prints the outputs of each kind as JSON, and the name of the likeliest one of the first sample.
 """
 
 import json
@@ -14,12 +18,12 @@ import torch.nn.functional as F
 from safetensors import safe_open
 
 
-def main(kind, path, data):
-    with safe_open(path, "pt") as file:
+def infer(kind):
+    with safe_open(f"{kind}.safetensors", "pt") as file:
         metadata = file.metadata()
         weights = {name: file.get_tensor(name) for name in file.keys()}
     preparation = json.loads(metadata["preparation"])
-    with open(data, "rb") as raw:
+    with open(kind, "rb") as raw:
         content = raw.read()
     if kind == "images":
         outputs = convolutions(weights, images(content, preparation["input"]))
@@ -29,7 +33,7 @@ def main(kind, path, data):
         tokens = torch.tensor([[names.index(character) for character in content.decode()]])
         outputs = transformer(weights, tokens, heads=2)
     likeliest = names[outputs.reshape(-1, outputs.shape[-1])[0].argmax()]
-    print(json.dumps({"outputs": outputs.flatten().tolist(), "likeliest": likeliest}))
+    return {"outputs": outputs.flatten().tolist(), "likeliest": likeliest}
 
 
 def images(content, scaling):
@@ -76,4 +80,4 @@ def transformer(weights, tokens, heads):
     return norm(x, 2 * blocks + 1) @ table.T
 
 
-main(*sys.argv[1:])
+print(json.dumps({kind: infer(kind) for kind in sys.argv[1:]}))
