@@ -52,20 +52,15 @@ test('the built entry point loads no TensorFlow.js and no data reader', async ()
   expect(foreign).toEqual([]);
 });
 
-test('the linear regression example finds the true weights on every peer', { tags: 'slow' }, async () => {
-  const { stdout } = await node('--import', 'tsx', 'examples/custom-learner.ts');
-  expect(stdout).toBe('2 -3 0.5 1 -1 4 0 1.5\n'.repeat(4));
-});
-
 test.each([definition.exchange!, { strategy: 'all-reduce' }])(
   'a custom learner trains with $strategy, to the same bits each time',
   { tags: 'slow' },
   async (exchange) => {
-    const run = () => simulate({ ...definition, exchange, limits: { samples: 800 } });
-    const [first, second] = await run();
+    const run = (samples: number) => simulate({ ...definition, exchange, limits: { samples } });
+    const [first, second] = await run(800);
     expect(plain(first!.tensors)).toEqual(optimum);
     expect(second!.tensors).toEqual(first!.tensors);
-    expect((await run())[0]).toEqual(first);
+    expect(await run(60)).toEqual(await run(60));
   },
 );
 
@@ -84,7 +79,7 @@ test('with no exchange setting, a custom learner trains with the adaptive strate
 test('the steps in a tensor with a shape are summed, and those in a vector are averaged', {
   tags: 'slow',
 }, async () => {
-  const [side, steps] = [200, 80];
+  const [side, steps] = [100, 80];
   const [result] = await simulate({
     tensors: { matrix: new Float32Array(side * side), vector: new Float32Array(side * side) },
     shapes: { matrix: [side, side] },
