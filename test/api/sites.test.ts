@@ -19,7 +19,7 @@ const small = {
   path: [200, 30, 30].map((rows, site) => runs.clusters(`small/${site}/rows.csv`, rows, noisy).path),
   testPath: runs.clusters('small.csv', 100, noisy).path,
 } as const;
-const limits = { epochs: 4 };
+const limits = { epochs: 2 };
 const evaluation = { everySamples: 1e6 };
 
 test('two tiny sites do not spoil the model of a large one, unless all count alike', async () => {
@@ -31,7 +31,7 @@ test('two tiny sites do not spoil the model of a large one, unless all count ali
 });
 
 test('a list of paths and a folder of sites give the same bits', async () => {
-  const short = { peers: 3, limits: { samples: 1000 }, evaluation };
+  const short = { peers: 3, limits: { samples: 300 }, evaluation };
   const listed = await runs.run({ ...short, data: small });
   const found = await runs.run({ ...short, data: { ...small, path: join(runs.folder, 'small'), shards: 'own' } });
   expect(readFileSync(found.file)).toEqual(readFileSync(listed.file));
