@@ -41,19 +41,24 @@ def test_a_shadow_copy_begins_at_the_swarms_weights_and_ends_equal():
 
 
 @pytest.mark.parametrize("broadcast_buffers", [True, False])
-def test_the_statistics_of_an_averaged_model_are_treated_like_those_of_the_model(broadcast_buffers):
+def test_the_statistics_of_a_model_and_its_average_are_copied_or_stay_local(broadcast_buffers):
     models = [nn.Sequential(nn.BatchNorm1d(8), mlp(seed)) for seed in range(2)]
-    emas = [copy.deepcopy(each) for each in models]
+    emas, means = [copy.deepcopy(each) for each in models], {}
 
     def loop(model, ema, place):
         swarm = murmuration.join(model, optimizer := sgd(model), ema=ema, broadcast_buffers=broadcast_buffers, **place)
-        train(model, optimizer, 10, swarm.shard)
+        train(model, optimizer, 5 + swarm.shard, swarm.shard)
         ema.load_state_dict(model.state_dict())
+        means[swarm.shard] = model[0].running_mean.clone()
         return swarm
 
     finish_all(in_threads(loop, models, emas, places(2)))
     assert_same_bits(state_of(emas[0][1]), state_of(emas[1][1]))
     assert torch.equal(emas[0][0].running_mean, emas[1][0].running_mean) == broadcast_buffers
+    assert_same_bits(dict(models[0].named_parameters()), dict(models[1].named_parameters()))
+    if not broadcast_buffers:
+        assert all(torch.equal(model[0].running_mean, means[shard]) for shard, model in enumerate(models))
+        assert [model[0].num_batches_tracked for model in models] == [5, 6]
 
 
 @pytest.mark.parametrize(("ema", "message"), [(0.999, "ema must be"), ([torch.zeros(3)], "do not match the model")])

@@ -1,4 +1,4 @@
-"""Buffers and frozen tensors: what is copied at the end, what stays local, and what is only compared."""
+"""Buffers and frozen tensors: what is copied at the end, and what is only compared."""
 
 import copy
 
@@ -8,7 +8,7 @@ from torch import nn
 
 from murmuration import MurmurationError, Swarm
 from murmuration._torch.weights import TorchWeights
-from support import assert_same_bits, finish_all, in_threads, join_all, mlp, places, sgd, state_of, train
+from support import assert_same_bits, finish_all, in_threads, join_all, mlp, sgd, state_of, train
 
 PACKED = 2**20
 
@@ -19,19 +19,6 @@ def quantized(value=1):
     model.register_buffer("qweight", torch.full((PACKED,), value, dtype=torch.int32))
     model.register_buffer("count", torch.zeros((), dtype=torch.int64))
     return model
-
-
-def test_buffers_can_stay_local():
-    models = [nn.Sequential(mlp(), nn.BatchNorm1d(1)) for _ in range(2)]
-    optimizers = [sgd(model) for model in models]
-    swarms = join_all(models, optimizers, [{**place, "broadcast_buffers": False} for place in places(2)])
-    for model, optimizer, swarm in zip(models, optimizers, swarms, strict=True):
-        train(model, optimizer, 5 + swarm.shard, swarm.shard)
-    means = [model[1].running_mean.clone() for model in models]
-    finish_all(swarms)
-    assert_same_bits(dict(models[0].named_parameters()), dict(models[1].named_parameters()))
-    assert [model[1].running_mean for model in models] == means
-    assert [model[1].num_batches_tracked for model in models] == [5, 6]
 
 
 def test_a_quantized_base_is_not_copied(monkeypatch):

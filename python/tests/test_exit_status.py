@@ -109,13 +109,12 @@ def end_unfinished(send, place, status, barrier):
         sys.exit(status)
 
 
-@pytest.mark.parametrize("context", [FORK, processes], ids=["fork", "forkserver"])
-def test_so_does_a_process_that_multiprocessing_has_forked(context):
-    statuses, barrier = (None, 0, 3), context.Barrier(3)
+def test_so_does_a_process_that_multiprocessing_has_forked():
+    endings, barrier = [(None, FORK), (0, processes), (3, FORK)], processes.Barrier(3)
     with contextlib.ExitStack() as stack:
         peers = [
-            stack.enter_context(in_process(end_unfinished, *each, barrier, context=context))[0]
-            for each in zip(places(3), statuses)
+            stack.enter_context(in_process(end_unfinished, place, status, barrier, context=context))[0]
+            for place, (status, context) in zip(places(3), endings)
         ]
         for each in peers:
             each.join()

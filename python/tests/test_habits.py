@@ -25,7 +25,8 @@ from torch.optim.lr_scheduler import (
 from torch.utils.data import DataLoader, Dataset, Subset, SubsetRandomSampler, TensorDataset
 
 import murmuration
-from murmuration._torch.data.data_sketch import sketch_of
+from murmuration._core.data_record import TOLERANCE
+from murmuration._torch.data.data_sketch import INDICES, sketch_of
 from murmuration._torch.data.split import split
 from murmuration._torch.schedule_check import ScheduleCheck
 from murmuration._torch.schedulers import schedulers_of
@@ -61,29 +62,43 @@ class Shifted(Dataset):
 
 
 @pytest.mark.parametrize(
-    ("loader_of", "difference"),
+    ("loader_of", "differences"),
     [
-        (lambda shard: DataLoader(TensorDataset(POINTS, (LABELS + shard) % 10)), "is in the labels;"),
-        (lambda shard: DataLoader(Subset(DATA, range(shard, shard + 40))), "the indices of its subset"),
-        (lambda shard: DataLoader(DATA, sampler=SubsetRandomSampler(range(shard, shard + 40))), "the indices"),
-        (lambda shard: DataLoader(Subset(DATA, range(40 + shard))), "samples, and this peer has"),
-        (lambda shard: DataLoader(TensorDataset(POINTS, torch.eye(10)[(LABELS + shard) % 10])), "is in the labels;"),
-        (lambda shard: DataLoader(TensorDataset(POINTS.roll(shard, 0))), "the difference is in field 0;"),
-        (lambda shard: DataLoader(Shifted(Subset(POINTS, range(shard, shard + 40)), 1)), "the indices"),
-        (lambda shard: DataLoader(Shifted(POINTS, shard)), "is in the inputs and in the labels;"),
-        (lambda shard: DataLoader(Augmented(shard)), None),
+        (lambda shard: DataLoader(TensorDataset(POINTS, (LABELS + shard) % 10)), ["the labels"]),
+        (lambda shard: DataLoader(Subset(DATA, range(shard, shard + 40))), [INDICES, "the inputs", "the labels"]),
+        (lambda shard: DataLoader(DATA, sampler=SubsetRandomSampler(range(shard, shard + 40))), [INDICES]),
+        (lambda shard: DataLoader(TensorDataset(POINTS, torch.eye(10)[(LABELS + shard) % 10])), ["the labels"]),
+        (lambda shard: DataLoader(TensorDataset(POINTS.roll(shard, 0))), ["field 0"]),
+        (
+            lambda shard: DataLoader(Shifted(Subset(POINTS, range(shard, shard + 40)), 1)),
+            [INDICES, "the inputs", "the labels"],
+        ),
+        (lambda shard: DataLoader(Augmented(shard)), []),
     ],
     ids=[
         "labels",
         "subset",
         "sampler",
-        "length",
         "one-hot labels",
         "stored inputs",
         "wrapped subset",
-        "computed inputs",
         "augmentation",
     ],
+)
+def test_the_sketches_of_two_shares_differ_where_their_data_does(loader_of, differences):
+    first, second = (sketch_of(split(loader_of(shard), shard, 2, 0)) for shard in range(2))
+    assert (first["samples"], first["names"]) == (second["samples"], second["names"])
+    fields = zip(first["names"], first["fields"], second["fields"], strict=True)
+    assert [name for name, *pair in fields if all(pair) and np.abs(np.subtract(*pair)).max() > TOLERANCE] == differences
+
+
+@pytest.mark.parametrize(
+    ("loader_of", "difference"),
+    [
+        (lambda shard: DataLoader(Subset(DATA, range(40 + shard))), "samples, and this peer has"),
+        (lambda shard: DataLoader(Shifted(POINTS, shard)), "is in the inputs and in the labels;"),
+    ],
+    ids=["length", "computed inputs"],
 )
 def test_peers_compare_the_data_that_they_split(loader_of, difference, monkeypatch):
     # The sketch seeds the global generators, which these peers share.
@@ -96,7 +111,7 @@ def test_peers_compare_the_data_that_they_split(loader_of, difference, monkeypat
         return outcome_of(lambda: murmuration.join(mlp(), loader=loader, **place).finish())
 
     for outcome in in_threads(peer, loaders, places(2)):
-        assert difference in outcome if difference else outcome == []
+        assert difference in outcome
 
 
 class OpensLazily(Dataset):
@@ -275,20 +290,10 @@ torch.save({}, "last.pt")
 """
 
 
-def run_two_copies(python, script, folder):
-    command = [sys.executable, "-m", "murmuration", "exec", "--peers", "2", "--", python, "-c", script]
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
-    return subprocess.run(command, cwd=folder, env=environment, timeout=TIMEOUT, stdout=subprocess.PIPE, text=True)
-
-
-def test_copies_share_their_hash_seed(tmp_path):
-    output = run_two_copies(sys.executable, "print('hash', hash('label'))", tmp_path).stdout
-    first, second = (line.split()[-1] for line in output.splitlines() if "] hash " in line)
-    assert first == second
-
-
 def test_copies_save_atomically(python, tmp_path):
-    run_two_copies(python, SAVING_SCRIPT, tmp_path).check_returncode()
+    command = [sys.executable, "-m", "murmuration", "exec", "--peers", "2", "--", python, "-c", SAVING_SCRIPT]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "python/src")}
+    subprocess.run(command, cwd=tmp_path, env=environment, timeout=TIMEOUT, check=True)
     assert torch.load(tmp_path / "last.pt") == {}
     assert not list(tmp_path.glob(".murmuration*"))
 

@@ -4,7 +4,6 @@ import pickle
 import time
 
 import pytest
-import torch
 from torch.optim.lr_scheduler import OneCycleLR
 
 import murmuration
@@ -27,6 +26,7 @@ def train_until_done(place, seconds, max_steps=STEPS):
             scheduler.step()
             assert scheduler.last_epoch == swarm.progress
         assert swarm.progress > 0.8 * max_steps
+        assert type(pickle.loads(pickle.dumps(scheduler))) is OneCycleLR
     return swarm.finish()
 
 
@@ -39,14 +39,6 @@ def test_a_fast_peer_does_more_of_the_work():
 
 def test_one_peer_takes_exactly_its_steps():
     assert train_until_done({"listen": ANY_PORT}, 0, 501)["steps"] == 501
-
-
-def test_a_scheduler_is_pickled_as_its_own_class():
-    model = mlp()
-    optimizer = sgd(model)
-    scheduler = torch.optim.lr_scheduler.StepLR(optimizer, 10)
-    with murmuration.join(model, optimizer, max_steps=5, scheduler=scheduler, listen=ANY_PORT):
-        assert type(pickle.loads(pickle.dumps(scheduler))) is torch.optim.lr_scheduler.StepLR
 
 
 @pytest.mark.parametrize("option", ["max_steps", "batch_size"])

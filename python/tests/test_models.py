@@ -2,7 +2,6 @@
 
 from collections import OrderedDict
 
-import pytest
 import torch
 from torch import nn
 from torch.nn.utils import prune
@@ -61,51 +60,40 @@ def test_batch_norm_and_channels_last_end_with_equal_state_dicts():
     assert models[1].conv.weight.is_contiguous(memory_format=torch.channels_last)
 
 
-def test_a_channels_last_tensor_that_spans_several_chunks():
-    models = [nn.Conv2d(211, 301, 3), nn.Conv2d(211, 301, 3)]
-    for model in models:
-        model.to(memory_format=torch.channels_last)
-    models[1].weight.data = models[1].weight.data.contiguous()
-    before = state_of(models[0])
-    finish_all(join_all(models, [sgd(model) for model in models]))
-    for model in models:
-        assert_same_bits(model.state_dict(), before)
-
-
-def test_different_seeds_adopt_one_start_including_frozen_layers():
-    models = [mlp(seed) for seed in range(2)]
-    for model in models:
-        model[0].requires_grad_(False)
+def test_peers_adopt_one_start_including_frozen_layers_and_a_channels_last_tensor_of_several_chunks():
+    models = [nn.Sequential(nn.Conv2d(211, 301, 3), nn.Linear(8, 16).requires_grad_(False)) for _ in range(2)]
+    models[0].to(memory_format=torch.channels_last)
     start = state_of(models[0])
     swarms = join_all(models, [sgd(model) for model in models])
     for model in models:
         assert_same_bits(model.state_dict(), start)
     finish_all(swarms)
+    for model in models:
+        assert_same_bits(model.state_dict(), start)
 
 
-def test_one_peer_prunes_its_own_replica():
-    dense, pruned = models = [mlp(), mlp()]
-    prune.l1_unstructured(pruned[0], "weight", amount=0.5)
-    mask = pruned[0].weight_mask.clone()
-    train_together(models, [sgd(model) for model in models])
-    loss_of(pruned, 0)
-    assert torch.equal(pruned[0].weight_orig, dense[0].weight)
-    assert torch.equal(pruned[0].weight, dense[0].weight * mask)
-    assert dense[0].weight.count_nonzero() == mask.numel()
+class Ensemble(nn.ModuleList):
+    def forward(self, inputs):
+        return sum(each(inputs) for each in self) / len(self)
 
 
-@pytest.mark.parametrize("prunes_first", [True, False])
-def test_pruning_that_is_made_permanent_before_finish_keeps_its_zeros(prunes_first):
-    dense, pruned = models = [mlp(), mlp()]
+def test_one_peer_prunes_its_own_replica_and_keeps_its_zeros_even_if_it_makes_them_permanent_before_finish():
+    models = [Ensemble(mlp(seed) for seed in range(3)) for _ in range(2)]
     optimizers = [sgd(model) for model in models]
-    if prunes_first:
-        prune.l1_unstructured(pruned[0], "weight", amount=0.5)
+    dense, pruned = ([member[0] for member in model] for model in models)
+    masked, early, late = pruned
+    for layer in masked, early:
+        prune.l1_unstructured(layer, "weight", amount=0.5)
     swarms = join_all(models, optimizers)
     in_threads(train, models, optimizers, [10, 10], range(2))
-    if not prunes_first:
-        prune.l1_unstructured(pruned[0], "weight", amount=0.5)
-    mask, before = pruned[0].weight_mask, dense[0].weight.detach().clone()
-    prune.remove(pruned[0], "weight")
+    prune.l1_unstructured(late, "weight", amount=0.5)
+    masks, weights = [each.weight_mask.clone() for each in pruned], [each.weight.detach().clone() for each in dense]
+    for layer in early, late:
+        prune.remove(layer, "weight")
     finish_all(swarms)
-    assert torch.equal(pruned[0].weight, dense[0].weight * mask)
-    assert dense[0].weight[mask == 0].norm() > 0.8 * before[mask == 0].norm()
+    loss_of(models[1], 0)
+    assert torch.equal(masked.weight_orig, dense[0].weight)
+    for own, other, mask, before in zip(pruned, dense, masks, weights, strict=True):
+        assert torch.equal(own.weight, other.weight * mask)
+        assert other.weight.count_nonzero() == mask.numel()
+        assert other.weight[mask == 0].norm() > 0.8 * before[mask == 0].norm()

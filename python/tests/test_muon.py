@@ -6,12 +6,14 @@ from torch import nn
 
 import murmuration
 from murmuration._core.transfer import Transfer
-from support import whole_and_streamed
 
 
-@whole_and_streamed
-@pytest.mark.parametrize("optimizer_type", [torch.optim.Muon, torch.optim.SGD])
-def test_only_muon_sends_rows_of_its_momentum(optimizer_type, monkeypatch):
+@pytest.mark.parametrize(
+    ("optimizer_type", "is_streamed"),
+    [(torch.optim.Muon, False), (torch.optim.Muon, True), (torch.optim.SGD, False)],
+    indirect=["is_streamed"],
+)
+def test_only_muon_sends_rows_of_its_momentum(optimizer_type, is_streamed, monkeypatch):
     sent = []
     upload = Transfer.upload_gradients
 

@@ -86,9 +86,8 @@ def test_a_private_optimizer_that_join_has_not_seen_is_refused_before_its_step_i
     assert torch.equal(next(models[1].parameters()), start)
 
 
-@pytest.mark.parametrize("poisson_sampling", [True, False])
-def test_a_private_loader_is_not_dealt_to_several_peers(poisson_sampling):
-    loops = [private_loop(poisson_sampling=poisson_sampling) for _ in range(2)]
+def test_a_private_loader_is_not_dealt_to_several_peers():
+    loops = [private_loop(poisson_sampling=each) for each in (True, False)]
 
     def attempt(loop, place):
         with pytest.raises(murmuration.MurmurationError, match=f"loader: .*{TOO_LOW}"):
