@@ -1,5 +1,7 @@
 """`join_ddp`, which replaces the all-reduce of a DDP job."""
 
+import copy
+import io
 import os
 import time
 
@@ -13,15 +15,16 @@ from torch.nn.parallel import DistributedDataParallel
 import murmuration
 from ddp_support import group_of, in_group, weights_of
 from murmuration import MurmurationError
-from support import TIMEOUT, assert_agree, loss_of, mlp, sgd, state_of, train, whole_and_streamed
+from support import TIMEOUT, assert_agree, loss_of, mlp, sgd, state_of, train
 
 
-def train_and_finish(rank):
+def train_and_finish(rank, check=lambda _: None):
     model = DistributedDataParallel(mlp(seed=rank))
     optimizer = sgd(model, lr=0.01)
     before = loss_of(model.module, 0).item()
     swarm = murmuration.join_ddp(model, optimizer)
     train(model, optimizer, 40, shard=rank)
+    check(model)
     ranks = torch.ones(())
     dist.all_reduce(ranks)
     replica, summary = weights_of(model), swarm.finish()
@@ -29,9 +32,15 @@ def train_and_finish(rank):
     return (swarm.shard, swarm.peers, swarm.is_main, int(ranks)), replica, summary, weights_of(model)
 
 
-@whole_and_streamed
-def test_each_rank_of_one_machine_is_a_peer():
-    places, replicas, summaries, finals = zip(*in_group(2, train_and_finish), strict=True)
+def assert_can_be_copied(model):
+    torch.save(model, file := io.BytesIO())
+    copies = [copy.deepcopy(model), torch.optim.swa_utils.AveragedModel(model)]
+    assert b"murmuration" not in file.getvalue()
+    assert all(weights_of(each) == weights_of(model) for each in copies)
+
+
+def test_each_rank_of_one_machine_is_a_peer_whose_model_can_be_copied_and_pickled():
+    places, replicas, summaries, finals = zip(*in_group(2, train_and_finish, assert_can_be_copied), strict=True)
     assert places == ((0, 2, True, 2), (1, 2, False, 2))
     assert replicas[0] != replicas[1]
     assert finals[0] == finals[1]

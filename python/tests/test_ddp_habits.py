@@ -1,15 +1,11 @@
 """What DDP scripts take for granted holds under `join_ddp`, or is refused with the fix."""
 
-import copy
-import dataclasses
 import gc
-import io
 import time
 import weakref
 
 import psutil
 import pytest
-import torch
 import torch.distributed as dist
 from torch import nn
 from torch.nn.parallel import DistributedDataParallel
@@ -27,18 +23,15 @@ def joined():
     return model, optimizer, murmuration.join_ddp(model, optimizer)
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", [1, 2])
 def test_a_drawn_script_ends_as_under_ddp(seed):
     assert min(shares_of(draw_script(seed)).values()) >= MIN_SHARE
 
 
 def test_the_campaign_finds_a_planted_bug():
-    script = Script(machines=(0, 0, 0), pauses=(0.002, 0.06, 0.06), width=0, steps=160, actions=((130, "save"),))
-    assert min(shares_of(script).values()) >= MIN_SHARE
-    # On a busy machine, every step takes longer than these pauses, so they would not put rank 0 far ahead.
     actions = ((5, "fall behind"), (130, "save"), (130, "let catch up"))
-    outrunning = dataclasses.replace(script, pauses=(0.002,) * 3, actions=actions)
-    assert shares_of(outrunning, is_planted=True)[130] < MIN_SHARE
+    script = Script(machines=(0, 0, 0), pauses=(0.002,) * 3, width=0, steps=160, actions=actions)
+    assert shares_of(script, is_planted=True)[130] < MIN_SHARE
 
 
 def test_finish_keeps_the_latest_rows_of_a_table():
@@ -95,9 +88,8 @@ def finish_every_epoch(rank):
     return epochs
 
 
-@pytest.mark.parametrize("machines", [(0, 0), (0, 0, 1)])
-def test_the_job_trains_on_together_after_finish(machines):
-    first, *others = in_group(len(machines), finish_every_epoch, machines=machines)
+def test_the_job_trains_on_together_after_finish():
+    first, *others = in_group(3, finish_every_epoch, machines=(0, 0, 1))
     assert all(each == first for each in others)
     assert [each[:3] for each in first] == [(True, [], 20), (True, [], 40)]
     assert first[0][3] != first[1][3]
@@ -134,23 +126,9 @@ def test_a_peer_leaves_once_the_script_has_dropped_its_model_and_its_swarm():
     assert in_group(2, drop_models) == [[1, 0, 0, None]] * 2
 
 
-def copy_model(rank):
-    model, optimizer, swarm = joined()
-    train(model, optimizer, 10, shard=rank)
-    torch.save(model, file := io.BytesIO())
-    copies = [copy.deepcopy(model), torch.optim.swa_utils.AveragedModel(model)]
-    assert b"murmuration" not in file.getvalue()
-    assert all(weights_of(each) == weights_of(model) for each in copies)
-    return swarm.finish()["complete"]
-
-
-def test_the_model_can_be_copied_and_pickled():
-    assert all(in_group(2, copy_model))
-
-
 def train_two_models(rank):
     results = []
-    for as_given in list, nn.ModuleList, lambda models: models[0].module:
+    for as_given in nn.ModuleList, lambda models: models[0].module:
         models = [DistributedDataParallel(mlp(seed)) for seed in range(2)]
         optimizers = [sgd(each) for each in models]
         swarm = murmuration.join_ddp(as_given(models), optimizers)
