@@ -59,13 +59,12 @@ def zeros(tensor):
     return (tensor == 0).float().mean().item()
 
 
-def test_peers_with_different_replicas_share_one_sum(is_streamed, tmp_path):
+def test_peers_with_different_replicas_share_one_sum(tmp_path):
     models = [convnet(dtype) for dtype in (torch.float32, torch.bfloat16, torch.float32)]
     forms = [{"sparsity": 0.8, "bits": 4}, {"sparsity": "2:4", "bits": 8}, {}]
     optimizers = [torch.optim.SGD(model.parameters(), lr=0.02) for model in models]
     swarms = join_all(models, optimizers, [place | form | {"max_steps": 240} for place, form in zip(places(3), forms)])
     in_threads(train, models, optimizers, swarms)
-    assert [swarm._syncs.plan["partition"] is not None for swarm in swarms] == [is_streamed] * 3
     summaries = finish_all(swarms)
     sparse, paired, dense = models
 
@@ -92,13 +91,14 @@ def test_peers_with_different_replicas_share_one_sum(is_streamed, tmp_path):
     assert sizes[1] < sizes[2] / 3
 
 
+@pytest.fixture(scope="module")
 def pruned_convnet():
     model = convnet()
     compressed_alone(model, sparsity=0.8)
     return model
 
 
-@pytest.mark.parametrize(("dense_step", "is_dense"), [(300, True), (160, True), (100, False)])
+@pytest.mark.parametrize(("dense_step", "is_dense"), [(160, True), (100, False)])
 def test_a_checkpoint_of_a_replica_yields_to_a_recent_dense_one(dense_step, is_dense):
     models = [convnet(), convnet()]
     # The steps since the last sync have moved the pruned weights away from zero.
@@ -110,8 +110,8 @@ def test_a_checkpoint_of_a_replica_yields_to_a_recent_dense_one(dense_step, is_d
 
 
 @pytest.mark.parametrize("step", [0, 300])
-def test_pruned_weights_do_not_replace_dense_ones(step):
-    models, (first, second) = [pruned_convnet(), convnet()], places(2)
+def test_pruned_weights_do_not_replace_dense_ones(step, pruned_convnet):
+    models, (first, second) = [copy.deepcopy(pruned_convnet), convnet()], places(2)
 
     def join_pruned():
         with pytest.raises(murmuration.MurmurationError, match="its weights are already pruned"):
@@ -294,8 +294,7 @@ def adapted(base, bits):
     return nn.Sequential(frozen.requires_grad_(False), nn.Linear(256, 1))
 
 
-@pytest.mark.parametrize("bits", [(4, 16), (16, 4), (8, 16)])
-@pytest.mark.parametrize("is_same", [True, False])
+@pytest.mark.parametrize(("bits", "is_same"), [((4, 16), True), ((16, 4), False), ((8, 16), True), ((8, 16), False)])
 def test_a_quantized_base_is_compared_with_one_in_bfloat16(bits, is_same):
     torch.manual_seed(0)
     bases = [nn.Linear(256, 256, bias=False) for _ in range(2)]

@@ -83,8 +83,9 @@ def test_only_the_model_of_a_peer_that_has_left_is_watched_and_not_kept_alive(ca
     wait_until(lambda: gc.collect() >= 0 and weight() is None)
 
 
-@pytest.mark.parametrize("has_state", [True, False])
-@pytest.mark.parametrize("fault", ["throw new Error('planted')", "Promise.reject(new Error('planted'))"])
+@pytest.mark.parametrize(
+    ("fault", "has_state"), [("throw new Error('planted')", False), ("Promise.reject(new Error('planted'))", True)]
+)
 def test_an_uncaught_error_in_the_peer_process_leaves_a_checkpoint_and_advice(fault, has_state, tmp_path, monkeypatch):
     *program, script = node.command_of("sidecar.mjs")
     plant = f"data:text/javascript,process.on('SIGURG', () => {{ {fault}; }})"

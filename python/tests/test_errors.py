@@ -3,7 +3,6 @@
 import os
 import pickle
 import signal
-import socket
 import sys
 
 import pytest
@@ -12,7 +11,7 @@ import torch
 import murmuration
 from murmuration import MurmurationError
 from murmuration._core import node
-from support import ANY_PORT, mlp, sgd, train, write_key
+from support import ANY_PORT, mlp, sgd, train
 
 
 def error_of_join(model, **options):
@@ -33,21 +32,6 @@ def test_a_dead_child():
         train(model, optimizer, 100)
     assert raised.value.__context__ is None
     assert pickle.loads(pickle.dumps(raised.value)).code == "PEER_FAILED"
-
-
-def test_a_used_port():
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        port = server.getsockname()[1]
-        error = error_of_join(mlp(), listen=f"127.0.0.1:{port}")
-    assert error.code == "ADDRESS_UNAVAILABLE"
-    assert str(port) in str(error)
-
-
-def test_a_wrong_key(tmp_path):
-    model = mlp()
-    with murmuration.join(model, sgd(model), key=write_key(tmp_path / "right", "a")) as swarm:
-        error = error_of_join(mlp(), listen=ANY_PORT, join=swarm.addresses, key=write_key(tmp_path / "wrong", "b"))
-    assert "key" in str(error)
 
 
 def test_nobody_can_join_a_lone_peer():

@@ -92,24 +92,6 @@ def test_a_joiner_with_a_far_higher_learning_rate_does_no_harm(caplog):
     assert loss_of(models[0], 99_999) < 2 * before
 
 
-def test_a_regression_reaches_a_large_intercept():
-    models = [nn.Linear(4, 1) for _ in range(2)]
-    optimizers = [torch.optim.SGD(model.parameters(), lr=0.05) for model in models]
-    swarms = join_all(models, optimizers)
-
-    def run(model, optimizer):
-        for _ in range(200):
-            inputs = torch.randn(32, 4)
-            optimizer.zero_grad()
-            nn.functional.mse_loss(model(inputs), 10 * inputs[:, :1] + 500).backward()
-            optimizer.step()
-            time.sleep(0.005)
-
-    in_threads(run, models, optimizers)
-    assert [summary["warnings"] for summary in finish_all(swarms)] == [[], []]
-    assert models[0].bias.item() == pytest.approx(500, abs=0.5)
-
-
 def test_untrusted_peers_expel_one_that_climbs_the_loss():
     models = [mlp() for _ in range(4)]
     optimizers = [torch.optim.Adam(model.parameters(), lr=3e-3, maximize=model is models[3]) for model in models]

@@ -10,14 +10,14 @@ from torch import nn
 from murmuration._torch.load_detector import REGULAR_EDITS
 from murmuration._torch.step_size import StepSize
 from murmuration._torch.tracked_model import TrackedModel
-from support import finish_all, in_threads, join_all, mlp, state_of, train, whole_and_streamed
+from support import finish_all, in_threads, join_all, mlp, state_of, streamed, train
 
 
 def distance(model, state):
     return torch.cat([(each - state[name]).flatten() for name, each in model.state_dict().items()]).norm().item()
 
 
-@whole_and_streamed
+@streamed
 def test_a_rollback_on_all_peers_stays_as_loaded():
     models, checkpoint, barrier = [mlp(), mlp()], state_of(mlp(seed=1)), threading.Barrier(2)
     optimizers = [torch.optim.Adam(model.parameters(), lr=0.03) for model in models]

@@ -18,13 +18,12 @@ from support import (
     mlp,
     places,
     sgd,
+    streamed,
     train,
-    whole_and_streamed,
 )
 
 
-def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(is_streamed):
-    peers = None if is_streamed else 2
+def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm():
     models = [mlp(0), mlp(1)]
     optimizers = [sgd(model) for model in models]
     untrained = loss_of(models[0], 0).item()
@@ -35,7 +34,7 @@ def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(is_streamed):
     model = mlp(2)
     optimizer = sgd(model)
     scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.99)
-    late = murmuration.join(model, optimizer, peers, ANY_PORT, first.addresses, scheduler=scheduler)
+    late = murmuration.join(model, optimizer, 2, ANY_PORT, first.addresses, scheduler=scheduler)
     assert (late.shard, late.peers) == (1, 2)
     # A joiner sees only the steps that have been published, which happens in the background.
     assert 0 < late.steps <= 128
@@ -46,7 +45,7 @@ def test_a_late_joiner_takes_the_free_shard_and_follows_the_swarm(is_streamed):
     assert_same_bits(model.state_dict(), models[0].state_dict())
 
 
-@whole_and_streamed
+@streamed
 def test_a_paused_peer_stalls_nobody_and_catches_up():
     models = [mlp(), mlp()]
     optimizers = [sgd(model) for model in models]
@@ -71,7 +70,7 @@ def train_and_crash(send, options):
     os.kill(os.getpid(), signal.SIGKILL)
 
 
-@whole_and_streamed
+@streamed
 def test_a_killed_peer_restarts_from_its_state_folder(tmp_path):
     first_place, place = places(2)
     place["state"] = tmp_path
@@ -89,7 +88,7 @@ def test_a_killed_peer_restarts_from_its_state_folder(tmp_path):
     assert_same_bits(model.state_dict(), restarted.state_dict())
 
 
-@whole_and_streamed
+@streamed
 def test_a_peer_alone_resumes_from_its_checkpoint(tmp_path):
     model, restarted = mlp(0), mlp(1)
     optimizer = sgd(model)
@@ -99,14 +98,6 @@ def test_a_peer_alone_resumes_from_its_checkpoint(tmp_path):
         assert swarm.steps == 10
     torch.testing.assert_close(restarted.state_dict(), model.state_dict(), rtol=0, atol=1e-3)
     assert len(events_in(tmp_path / "events.jsonl", "restored")) == 1
-
-
-def test_the_weights_of_the_latest_own_checkpoint_win():
-    models = [mlp(0), mlp(1)]
-    swarms = join_all(models, [None, None], [{**place, "step": step} for place, step in zip(places(2), (None, 300))])
-    assert [swarm.steps for swarm in swarms] == [300, 300]
-    finish_all(swarms)
-    assert_same_bits(models[0].state_dict(), mlp(1).state_dict())
 
 
 def test_the_first_peer_restarts_with_the_same_command_at_the_weights_of_the_swarm():

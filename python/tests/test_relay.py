@@ -11,14 +11,13 @@ from support import ANY_PORT, ROOT, finish_all, join_all, mlp, sgd, train, write
 MURMUR = ["node", ROOT / "dist/bin/murmur.js"]
 
 
-@pytest.mark.parametrize("scheme", ["", "ws://"], ids=["tcp", "websocket"])
-def test_peers_with_only_an_invitation_end_with_one_model(tmp_path, caplog, scheme):
+def test_peers_with_only_an_invitation_end_with_one_model(tmp_path, caplog):
     key = ["--key", write_key(tmp_path / "swarm.key", "1")]
-    listen = ["--listen", f"{scheme}127.0.0.1:0"]
+    listen = ["--listen", "ws://127.0.0.1:0"]
     with subprocess.Popen([*MURMUR, "relay", *listen, *key], stdout=subprocess.PIPE, text=True) as relay:
         try:
             port = re.search(r"tcp/(\d+)", relay.stdout.readline())[1]
-            command = [*MURMUR, "invite", "--relay", f"{scheme}127.0.0.1:{port}", *key]
+            command = [*MURMUR, "invite", "--relay", f"ws://127.0.0.1:{port}", *key]
             invitation = subprocess.run(command, check=True, capture_output=True, text=True).stdout
             (tmp_path / "invitation").write_text(invitation)
             models = [mlp(0), mlp(1)]

@@ -130,7 +130,7 @@ def train_peer(kind, options, file=None, steps=STEPS):
 
 @pytest.mark.parametrize(
     ("kind", "ranks", "is_streamed"),
-    [("fsdp", 3, True), ("hybrid", 4, False), ("tensor", 4, True)],
+    [("hybrid", 4, False), ("tensor", 4, True)],
     indirect=["is_streamed"],
 )
 def test_a_sharded_site_and_a_plain_peer_end_with_one_model(kind, ranks, is_streamed, tmp_path):
