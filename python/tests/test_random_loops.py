@@ -14,7 +14,8 @@ from torch import nn
 import murmuration
 from support import assert_same_bits, in_threads, loss_of, mlp, places, state_of
 
-SEEDS = int(os.environ.get("LOOP_SEEDS", "6"))
+# Between them, the default seeds draw every action and both values of every flag.
+SEEDS = range(int(os.environ.get("LOOP_SEEDS", "0"))) or (0, 1, 3, 5)
 # Far more than the longest round moves a weight. A smaller edit may be scaled like a step, depending on the timing.
 EDIT = 40.0
 MAX_ACTIONS = 4
@@ -104,9 +105,7 @@ def draw(seed):
     return {"actions": actions, **flags}
 
 
-@pytest.mark.parametrize(
-    ("seed", "is_streamed"), [(seed, seed % 4 != 1) for seed in range(SEEDS)], indirect=["is_streamed"]
-)
+@pytest.mark.parametrize(("seed", "is_streamed"), [(seed, seed % 4 != 1) for seed in SEEDS], indirect=["is_streamed"])
 def test_a_random_loop(seed, is_streamed):
     plan = draw(seed)
     loops = [Loop(plan, place) for place in places(2)]

@@ -10,14 +10,14 @@ import pytest
 import torch.distributed as dist
 
 import murmuration
-from support import assert_same_bits, free_port, in_process, mlp, state_of
+from support import FORK, assert_same_bits, free_port, in_process, mlp, processes, state_of
 
 CLONE_NEWNET, CLONE_NEWUTS = 0x40000000, 0x04000000
 
 
-def on_two_ranks(function, *arguments):
+def on_two_ranks(function, *arguments, context=processes):
     with contextlib.ExitStack() as stack:
-        ranks = [stack.enter_context(in_process(function, rank, *arguments)) for rank in range(2)]
+        ranks = [stack.enter_context(in_process(function, rank, *arguments, context=context)) for rank in range(2)]
         return [receive() for _, receive in ranks]
 
 
@@ -45,8 +45,15 @@ def test_ranks_that_differ_in(kind, outcome, tmp_path):
     assert all(outcome in each for each in on_two_ranks(join_as_rank, tmp_path / "store", kind))
 
 
+def fork_keras_ranks(send, backend, function, argument):
+    """Imports Keras once for both ranks."""
+    os.environ["KERAS_BACKEND"] = backend
+    import keras  # noqa: F401
+
+    send(on_two_ranks(function, argument, context=FORK))
+
+
 def fit_keras_as_rank(send, rank, store):
-    os.environ["KERAS_BACKEND"] = "torch"
     import keras
 
     dist.init_process_group("gloo", init_method=store.as_uri(), rank=rank, world_size=2)
@@ -59,7 +66,8 @@ def fit_keras_as_rank(send, rank, store):
 
 @pytest.mark.frameworks
 def test_keras_refuses_a_process_group(tmp_path):
-    assert all("make each process a peer" in each for each in on_two_ranks(fit_keras_as_rank, tmp_path / "store"))
+    with in_process(fork_keras_ranks, "torch", fit_keras_as_rank, tmp_path / "store") as (_, receive):
+        assert all("make each process a peer" in each for each in receive())
 
 
 def fit_keras_on_two_hosts(send, rank, port):
@@ -80,7 +88,8 @@ def fit_keras_on_two_hosts(send, rank, port):
 
 @pytest.mark.frameworks
 def test_keras_refuses_jax_on_several_hosts():
-    assert all("make each process a peer" in each for each in on_two_ranks(fit_keras_on_two_hosts, free_port()))
+    with in_process(fork_keras_ranks, "jax", fit_keras_on_two_hosts, free_port()) as (_, receive):
+        assert all("make each process a peer" in each for each in receive())
 
 
 def join_from_own_host(send, rank, store):

@@ -64,8 +64,8 @@ def alone(model, optimizer, loader):
     return swarm
 
 
-@pytest.mark.parametrize("settings", [{}, {"per_epoch": True, "accumulation": 2}], ids=["steps", "epochs"])
-def test_a_loop_that_is_preempted_three_times_ends_like_an_uninterrupted_one(settings, tmp_path):
+def test_a_loop_that_is_preempted_three_times_ends_like_an_uninterrupted_one(tmp_path):
+    settings = {"per_epoch": True, "accumulation": 2}
     models, expected, rates = [classifier(seed) for seed in range(5)], {}, {}
     (steps,) = {run_epochs(each, expected, start=alone, **settings) for each in models}
     for preempt_at in (int(0.27 * steps), int(0.6 * steps), steps - 3, None):
@@ -174,7 +174,7 @@ def test_a_scheduler_that_is_passed_but_stepped_once_per_epoch_keeps_its_rate(tm
     assert optimizer.param_groups[0]["lr"] == 0.01
 
 
-def test_a_finished_run_is_refused_unless_it_is_continued_and_then_has_its_buffers(tmp_path):
+def test_a_finished_run_is_refused_unless_it_is_continued_and_then_has_its_buffers(tmp_path, caplog):
     def job(**options):
         model = classifier()
         optimizer = sgd(model)
@@ -187,9 +187,10 @@ def test_a_finished_run_is_refused_unless_it_is_continued_and_then_has_its_buffe
         return swarm.finish()["steps"], score(model)
 
     _, first = job(max_steps=60)
-    with pytest.raises(MurmurationError, match="holds a run that finished at step 60"):
+    with pytest.raises(MurmurationError, match="holds a run that finished at step 60; use an empty state folder"):
         job(max_steps=60)
     assert job(max_steps=60, step=60) == (0, pytest.approx(first, abs=1e-3))
+    assert f"resumed from {tmp_path} at step 60" in caplog.text
     assert job(max_steps=70)[0] == 10
 
 

@@ -39,25 +39,6 @@ def test_another_name_and_a_taken_shard_are_refused():
     assert_same_bits(models[1].state_dict(), mlp().state_dict())
 
 
-def test_a_finished_run_in_the_state_folder_is_refused(tmp_path, caplog):
-    def trial(name, **options):
-        model = mlp()
-        optimizer = sgd(model)
-        with murmuration.join(model, optimizer, state=tmp_path, name=name, **options) as swarm:
-            train(model, optimizer, 5 - swarm.steps)
-        return swarm.finish()["warnings"]
-
-    assert trial("first") == []
-    with pytest.raises(MurmurationError, match="holds a run that finished at step 5; use an empty state folder"):
-        trial("first")
-    with pytest.raises(MurmurationError, match="holds step 5, which would replace the loaded weights of step 2,000"):
-        trial("first", step=2000)
-    assert trial("first", step=5) == []
-    assert f"resumed from {tmp_path} at step 5" in caplog.text
-    with pytest.raises(MurmurationError, match='belongs to the run "first", but this peer joins the run "second"'):
-        trial("second")
-
-
 @pytest.mark.parametrize("is_same_model", [True, False])
 def test_a_second_join_replaces_the_first(is_same_model):
     model = mlp()

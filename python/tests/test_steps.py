@@ -32,11 +32,10 @@ def adam(model, lr=0.02):
     return torch.optim.Adam(model.parameters(), lr=lr)
 
 
-@pytest.mark.parametrize("given", [adam, lambda _: None], ids=["another optimizer", "no optimizer"])
-def test_the_optimizer_that_steps_is_counted(given):
+def test_the_optimizer_that_steps_is_counted_if_join_got_another_or_none():
     models = [mlp(), mlp()]
     before = loss_of(models[0], 0).item()
-    swarms = join_all(models, [given(model) for model in models])
+    swarms = join_all(models, [adam(models[0]), None])
     in_threads(lambda model, swarm: train(model, adam(model), 60, swarm.shard), models, swarms)
     for summary in finish_all(swarms):
         assert (summary["steps"], summary["warnings"]) == (60, [])

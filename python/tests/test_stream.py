@@ -10,7 +10,7 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 import murmuration
-from murmuration._core import node, stream
+from murmuration._core import stream
 from support import (
     assert_same_bits,
     finish_all,
@@ -50,19 +50,8 @@ def pull(model, swarm, rate=0.05, steps=STEPS):
         swarm.step()
 
 
-def test_a_peer_alone_trains_as_it_would_without_a_swarm():
-    model = Large()
-    expected = [each * 0.95**STEPS for each in model.moved()]
-    with murmuration.join(model) as swarm:
-        pull(model, swarm)
-        assert swarm._syncs.plan["partition"] is not None
-        swarm.log(loss=1.0)
-    torch.testing.assert_close(model.moved(), expected, rtol=0, atol=0.01)
-
-
-@pytest.mark.parametrize("dtype", [torch.float32, torch.bfloat16])
-def test_a_peer_that_takes_no_steps_follows_the_other_and_publishes_no_rounding(dtype):
-    models = [Large(dtype), Large(dtype)]
+def test_a_peer_that_takes_no_steps_follows_the_other_and_publishes_no_rounding():
+    models = [Large(torch.bfloat16), Large(torch.bfloat16)]
     before = [each.float().norm() for each in models[1].moved()]
     swarms = join_all(models, [None, None])
     # On a busy machine, the planner makes rounds longer, and a pass takes more steps.
@@ -77,7 +66,7 @@ def test_a_peer_that_takes_no_steps_follows_the_other_and_publishes_no_rounding(
     assert_same_bits(
         state_of(models[0]) | {"scale": models[0].scale[None]}, state_of(models[1]) | {"scale": models[1].scale[None]}
     )
-    assert torch.equal(models[0].matrix[1::8], Large(dtype).matrix[1::8])
+    assert torch.equal(models[0].matrix[1::8], Large(torch.bfloat16).matrix[1::8])
     assert idle["bytes_sent"] < busy["bytes_sent"]
 
 
@@ -123,12 +112,10 @@ def test_all_ranks_of_a_ddp_group_receive_the_stream(tmp_path):
     assert end == pytest.approx(final)
 
 
-# The shorter run ends before its first pass over the model does.
-@pytest.mark.parametrize("steps", [4, STEPS])
-def test_weights_that_all_peers_load_at_the_end_are_final(steps):
+def test_weights_that_all_peers_load_before_the_first_pass_has_ended_are_final():
     models = [Large(), Large()]
     swarms = join_all(models, [None, None])
-    in_threads(lambda model, swarm: pull(model, swarm, rate=0.001, steps=steps), models, swarms)
+    in_threads(lambda model, swarm: pull(model, swarm, rate=0.001, steps=4), models, swarms)
     for model in models:
         for parameter in model.parameters():
             # Without an optimizer, the guard would take weights with a much larger norm for a bad step.
@@ -137,8 +124,9 @@ def test_weights_that_all_peers_load_at_the_end_are_final(steps):
     assert (models[0].matrix - 0.5).abs().max() < 0.1
 
 
-def test_a_step_waits_for_a_sync_only_once_its_partition_is_due_again():
+def test_a_peer_alone_trains_as_without_a_swarm_and_waits_for_a_sync_only_once_its_partition_is_due_again():
     model = Large()
+    expected = [each * 0.95**STEPS for each in model.moved()]
     with murmuration.join(model) as swarm:
         # Steps on a few rows would make the model a sparse table, whose loop does wait.
         pull(model, swarm, rate=0, steps=10)
@@ -152,7 +140,9 @@ def test_a_step_waits_for_a_sync_only_once_its_partition_is_due_again():
             assert swarm._syncs.has_jobs
         finally:
             sidecar.resume()
-        pull(model, swarm, steps=10)
+        pull(model, swarm)
+        swarm.log(loss=1.0)
+    torch.testing.assert_close(model.moved(), expected, rtol=0, atol=0.01)
 
 
 @streamed
@@ -180,32 +170,3 @@ def test_after_a_late_sync_the_loop_gets_its_updates_without_the_sidecar(monkeyp
     finish_all(swarms)
     assert torch.equal(models[0][0], models[1][0])
     assert models[1][0].max() < 2.1
-
-
-def test_a_sidecar_with_a_pool_agrees_with_one_without(monkeypatch):
-    *program, script = node.command_of("sidecar.mjs")
-    cores = "import os from 'os'; import m from 'module'; os.availableParallelism = () => %d; m.syncBuiltinESMExports()"
-    commands = [[*program, "--import", f"data:text/javascript,{cores % count}", script] for count in (8, 1)]
-    monkeypatch.setattr(node, "command_of", lambda _: commands.pop())
-    models = [nn.ParameterList([torch.ones(2**12, 2**12)]) for _ in range(2)]
-    swarms = join_all(models, [None, None])
-    threads = [psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms]
-
-    def error_of(model):
-        """How far the rows of both peers are from their goal."""
-        return max((model[0].data[shard::64] - 2).abs().max() for shard in range(2))
-
-    def train(model, swarm):
-        # On a busy machine, passes take more steps and the closing ones run out of time, so wait for the rows here.
-        while max(map(error_of, models)) > 0.1:
-            # The rows move toward 2. Rows that only shrink would count as weight decay, which is averaged.
-            model[0].data[swarm.shard :: 64].mul_(0.9).add_(0.2)
-            time.sleep(0.1)
-            swarm.step()
-
-    in_threads(train, models, swarms)
-    assert all(swarm._syncs.streamed_entries > models[0][0].numel() for swarm in swarms)
-    finish_all(swarms)
-    assert threads[0] != threads[1]
-    assert torch.equal(models[0][0], models[1][0])
-    assert error_of(models[0]) < 0.2

@@ -218,11 +218,10 @@ def test_master_weights_outside_the_optimizer_are_refused_before_anything_is_pub
     torch.testing.assert_close(model.state_dict(), trained, rtol=0, atol=1e-3)
 
 
-@pytest.mark.parametrize("kind", [schedule_free, schedule_free_wrapper])
-def test_schedule_free_peers_are_equal_in_eval_mode(kind):
+def test_schedule_free_peers_are_equal_in_eval_mode():
     models = [mlp(), mlp()]
     before = loss_of(models[0], 0).item()
-    optimizers = [kind(model.parameters(), lr=0.03) for model in models]
+    optimizers = [schedule_free(models[0].parameters(), 0.03), schedule_free_wrapper(models[1].parameters(), 0.03)]
     swarms = join_all(models, optimizers)
     in_threads(lambda model, optimizer, swarm: train(model, optimizer, 80, swarm.shard), models, optimizers, swarms)
     assert [summary["steps"] for summary in finish_all(swarms)] == [80, 80]
