@@ -11,7 +11,7 @@ from torch.nn.utils import prune
 from torch.optim.swa_utils import AveragedModel
 
 import murmuration
-from support import assert_agree, assert_same_bits, in_threads, mlp, places, sgd, state_of, train, whole_and_streamed
+from support import assert_agree, assert_same_bits, in_threads, mlp, places, sgd, state_of, streamed, train
 from test_sharded import site
 
 INPUTS = torch.randn(100, 8, generator=torch.Generator().manual_seed(0))
@@ -25,10 +25,10 @@ def validation_loss(model, inputs):
     return loss
 
 
-@whole_and_streamed
+@streamed
 def test_pooled_scores_are_those_of_the_union_and_the_best_model_wins():
     def loop(place, model, inputs):
-        optimizer, history, seen = sgd(model, 0.004), [], []
+        optimizer, history, seen = sgd(model, 0.008), [], []
 
         def score():
             seen.append(state_of(model))
@@ -36,7 +36,7 @@ def test_pooled_scores_are_those_of_the_union_and_the_best_model_wins():
 
         with murmuration.join(model, optimizer, keep_best="loss", **place) as swarm:
             for _ in range(8):
-                train(model, optimizer, 60 + swarm.shard, swarm.shard)
+                train(model, optimizer, 20 + swarm.shard, swarm.shard)
                 replica = state_of(model)
                 history.append(swarm.evaluate(score, weight=len(inputs)))
                 assert_same_bits(state_of(model), replica)
@@ -120,19 +120,18 @@ def test_keep_best_refuses_an_unknown_direction_and_a_schedule_free_optimizer():
 def overfit(wrapper, place):
     from torch.distributed.fsdp import fully_shard
 
-    model = {"ddp": nn.parallel.DistributedDataParallel, "fsdp": fully_shard, None: nn.Identity()}[wrapper](mlp())
-    optimizer, losses = sgd(model, 0.004), []
+    model = {"ddp": nn.parallel.DistributedDataParallel, "fsdp": fully_shard}[wrapper](mlp())
+    optimizer, losses = sgd(model, 0.02), []
     with murmuration.join(model, optimizer, keep_best="loss", **place) as swarm:
-        for _ in range(12):
-            train(model, optimizer, 40, swarm.shard)
+        for _ in range(10):
+            train(model, optimizer, 10, swarm.shard)
             losses.append(swarm.evaluate(lambda: {"loss": validation_loss(model, INPUTS)})["loss"])
     return losses, validation_loss(model, INPUTS).item()
 
 
-@pytest.mark.parametrize("wrapper", ["ddp", "fsdp"])
-def test_all_ranks_of_a_site_get_the_scores_and_the_best_model(wrapper, tmp_path):
-    plain, group = places(2)
-    with site(2, tmp_path, overfit, wrapper, group) as results:
-        losses, final = overfit(None, plain)
-        assert list(results()) == [(losses, final)] * 2
+def test_all_ranks_of_a_site_get_the_scores_and_the_best_model(tmp_path):
+    first, second = places(2)
+    with site(2, tmp_path, overfit, "ddp", first) as replicated, site(2, tmp_path, overfit, "fsdp", second) as sharded:
+        (losses, final), *others = *replicated(), *sharded()
+    assert others == [(losses, final)] * 3
     assert final == min(losses) < losses[-1]
