@@ -1,7 +1,7 @@
 /** @module-tag slow */
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { compare, run } from '../../api/index.ts';
 import { BuiltMurmur, until, wholeLines } from './built-murmur.ts';
 import { Workplace } from './workplace.ts';
@@ -61,17 +61,19 @@ async function project(files: Record<string, string>) {
   return Object.assign(compareWith, { folder: name, start });
 }
 
-const compared = async (text: string, ...flags: string[]) => (await project({ 'train.mjs': text }))(flags);
-
-test('a plain case gets a plain answer, and its runs are reused until an input changes', async () => {
-  const text = script({ start: "fs.readFileSync('rows.csv');", end: "fs.writeFileSync('model.bin', w);" });
-  const compareWith = await project({ 'train.mjs': text, 'rows.csv': '1' });
-  const first = await compareWith([]);
-  expect(first).toMatchObject({ outcome: 'pays', command: null, warnings: [], reused: 0 });
-  expect(await compareWith([])).toEqual({ ...first, reused: 2 });
+test('a plain case gets a plain answer, its runs are reused until an input changes, and its own seed is noticed', async () => {
+  const start = "fs.readFileSync('rows.csv'); process.env.MURMUR_SEED = '7';";
+  const compareWith = await project({
+    'train.mjs': script({ start, end: "fs.writeFileSync('model.bin', w);" }),
+    'rows.csv': '1',
+  });
+  expect(await compareWith([])).toMatchObject({ outcome: 'pays', command: null, warnings: [], reused: 0 });
   expect(await compareWith(['--target=loss=0.4'])).toMatchObject({ target: { value: 0.4 }, reused: 2 });
   await workplace.write(`${compareWith.folder}/rows.csv`, '2');
-  expect(await compareWith([])).toMatchObject({ reused: 0 });
+  expect(await compareWith(['--seeds=2'])).toMatchObject({
+    reused: 0,
+    warnings: [expect.stringContaining('seed the script with MURMUR_SEED')],
+  });
 });
 
 describe('two simultaneous commands', () => {
@@ -120,12 +122,11 @@ describe('two simultaneous commands', () => {
   });
 });
 
-test('epochs that end at other times give no verdict, and the search of lengths settles it', async () => {
+test('the search of lengths gives a verdict, although epochs end at other times', async () => {
   const byEpoch = 'if (step % (length / swarm.peers) === 0) await swarm.log({ loss: loss() })';
   const compareWith = await project({
     'train.mjs': script({ score: byEpoch, end: 'await swarm.log({ loss: loss() });' }),
   });
-  expect(await compareWith([], '60')).toMatchObject({ outcome: 'cannot-tell', reasons: ['SCORES_SPARSE'] });
   const { outcome, rows } = await compareWith(['--seeds=1'], '{length}');
   expect([outcome, rows]).toMatchObject(['pays', [{ lengths: [38] }, { lengths: [22] }]]);
   expect(rows[1].seconds.mean).toBeGreaterThan(22 * 0.3);
@@ -146,21 +147,12 @@ test('a range is tuned with a seed of its own, and a second command reuses the t
   expect(await compareWith(flags, '{length}', '{rate}')).toEqual({ ...first, reused: 5 });
 });
 
-test('a length may end before its first validation', async () => {
-  const score = 'await swarm.log(step % 20 === 0 ? { loss: loss() } : { other: 1 })';
-  const { rows } = await (await project({ 'train.mjs': script({ score }) }))(['--lengths=5,40'], '{length}');
-  expect(rows).toMatchObject([{ lengths: [40] }, { lengths: [40] }]);
-});
-
 test("sites with their own data need a pooled score, and then a baseline with all sites' data", async () => {
   const pooled = 'if (step % 2 === 0) await swarm.evaluate(() => ({ loss: loss() }), { weight: 100 })';
-  const own = await compared(
-    script({ optimum: 'i % 2 === swarm.shard ? 1 : 1 + swarm.shard', end: 'await swarm.log({ loss: loss() });' }),
-  );
-  expect(own.reasons).toContain('SCORES_NOT_POOLED');
-
-  const sites = script({ optimum: '1 + swarm.shard / 20', score: pooled });
+  const own = 'await swarm.log({ own: loss() });';
+  const sites = script({ optimum: '1 + swarm.shard / 20', score: `${pooled}; ${own}`, end: own });
   const compareWith = await project({ 'train.mjs': sites, 'all.mjs': script({ score: pooled }) });
+  expect((await compareWith(['--target=own<=0.3'])).reasons).toContain('SCORES_NOT_POOLED');
   expect(await compareWith([])).toMatchObject({
     reasons: ['DATA_DIFFERS'],
     command: expect.stringContaining('--baseline'),
@@ -172,27 +164,49 @@ test("sites with their own data need a pooled score, and then a baseline with al
   ]);
 });
 
-test('lucky batches do not decide', async () => {
-  const { systems, warnings } = await compared(
-    script({ score: 'await swarm.log({ loss: loss() + 0.6 * Math.sin(step * step) })' }),
-  );
-  expect(warnings).toContainEqual(expect.stringContaining('loss is noisy'));
-  const summaryFile = systems[0].runs[0].reportFile.replace('report.html', 'summary.json');
-  const lucky = JSON.parse(await readFile(workplace.path(`project-${projects - 1}/${summaryFile}`), 'utf8'));
-  expect(systems[0].timeToTargetSeconds).toBeGreaterThan(2 * lucky.timeToTargetSeconds);
-});
+describe('the scores of one pair of runs', () => {
+  const score = `await swarm.log({
+    loss: swarm.peers > 1 && step > 8 ? NaN : loss(),
+    lucky: loss() + 0.6 * Math.sin(step * step),
+    ce: loss(),
+    top1: 1 - loss(),
+    ...(step % (length / swarm.peers) === 0 && { by_epoch: loss() }),
+  })`;
+  let compareWith: Awaited<ReturnType<typeof project>>;
+  const read = (name: string) => readFile(workplace.path(`${compareWith.folder}/${name}`), 'utf8');
+  beforeAll(async () => {
+    compareWith = await project({ 'train.mjs': script({ score, end: 'await swarm.log({ by_epoch: loss() });' }) });
+  });
 
-test('a guessed direction is announced, and needs the runs to confirm it', async () => {
-  const compareWith = await project({
-    'train.mjs': script({ score: 'await swarm.log({ ce: loss(), top1: 1 - loss() })' }),
+  test('lucky batches do not decide', async () => {
+    const { systems, warnings } = await compareWith(['--target=lucky<=0.3', '--fresh']);
+    expect(warnings).toContainEqual(expect.stringContaining('lucky is noisy'));
+    const lucky = JSON.parse(await read(systems[0].runs[0].reportFile.replace('report.html', 'summary.json')));
+    expect(systems[0].timeToTargetSeconds).toBeGreaterThan(2 * lucky.timeToTargetSeconds);
   });
-  expect(await compareWith(['--target=ce=0.3'])).toMatchObject({
-    reasons: ['DIRECTION_UNKNOWN'],
-    command: expect.stringContaining("--target 'ce<=0.3'"),
+
+  test('epochs that end at other times give no verdict', async () => {
+    expect(await compareWith(['--target=by_epoch<=0.3'])).toMatchObject({
+      outcome: 'cannot-tell',
+      reasons: ['SCORES_SPARSE'],
+    });
   });
-  expect(await compareWith(['--target=top1=0.7'])).toMatchObject({
-    outcome: 'pays',
-    warnings: [expect.stringContaining('higher is assumed to be better')],
+
+  test('a guessed direction is announced, and needs the runs to confirm it', async () => {
+    expect(await compareWith(['--target=ce=0.3'])).toMatchObject({
+      reasons: ['DIRECTION_UNKNOWN'],
+      command: expect.stringContaining("--target 'ce<=0.3'"),
+    });
+    expect(await compareWith(['--target=top1=0.7'])).toMatchObject({
+      outcome: 'pays',
+      warnings: [expect.stringContaining('higher is assumed to be better')],
+    });
+  });
+
+  test('a swarm whose scores become NaN does not pay', async () => {
+    const { outcome, warnings } = await compareWith([]);
+    expect([outcome, warnings]).toEqual(['does-not-pay', [expect.stringContaining('may have diverged')]]);
+    expect(await read('runs/compare-train/compare.html')).toContain('may have diverged');
   });
 });
 
@@ -202,34 +216,30 @@ test.each([
 ])('a script that resumes a checkpoint and %s gets no verdict', async (_, options) => {
   const start = "if (fs.existsSync('last')) w.set(JSON.parse(fs.readFileSync('last', 'utf8')));";
   const text = script({ start, options, end: "fs.writeFileSync('last', JSON.stringify([...w]));" });
-  expect(await compared(text)).toMatchObject({ outcome: 'cannot-tell', reasons: ['RUN_RESUMED'] });
+  const compareWith = await project({ 'train.mjs': text });
+  expect(await compareWith([])).toMatchObject({ outcome: 'cannot-tell', reasons: ['RUN_RESUMED'] });
 });
 
-test('a swarm whose scores become NaN does not pay', async () => {
-  const score = 'await swarm.log({ loss: swarm.peers > 1 && step > 8 ? NaN : loss() })';
-  const { outcome, warnings } = await compared(script({ score }));
-  expect([outcome, warnings]).toEqual(['does-not-pay', [expect.stringContaining('may have diverged')]]);
-  const page = await readFile(workplace.path(`project-${projects - 1}/runs/compare-train/compare.html`), 'utf8');
-  expect(page).toContain('may have diverged');
-});
-
-test('the script and the baseline are each timed, with the work before a log', async () => {
-  const busy = (ms: number) =>
-    script({ score: `await new Promise((done) => setTimeout(done, ${ms})); await swarm.log({ loss: loss() })` });
+test('the script and the baseline are each timed with the work before a log, and a length may end before its first validation', async () => {
+  const log = 'await swarm.log(step % 20 === 0 ? { loss: loss() } : { other: 1 })';
+  const busy = (ms: number) => script({ score: `await new Promise((done) => setTimeout(done, ${ms})); ${log}` });
   const { folder: name } = await project({ 'train.mjs': busy(10), 'all.mjs': busy(30) });
-  const flags = ['--peers=2', '--target=loss=0.9', '--lengths=20', `--baseline="${node}" all.mjs {length}`, '--json'];
+  const flags = [
+    '--peers=2',
+    '--target=loss=0.9',
+    '--lengths=15,20',
+    '--seeds=1',
+    `--baseline="${node}" all.mjs {length}`,
+    '--json',
+  ];
   const { stdout } = await new BuiltMurmur(
     ['compare', ...flags, '--', node, 'train.mjs', '{length}'],
     workplace.path(name),
   ).ended;
-  const { simulation, notes } = JSON.parse(stdout);
+  const { simulation, notes, rows } = JSON.parse(stdout);
+  expect(rows).toMatchObject([{ lengths: [20] }, { lengths: [20] }]);
   expect(simulation.stepMs).toBeGreaterThanOrEqual(9);
   expect(Number(/each of its steps took ([\d.]+) ms/.exec(notes.join())![1])).toBeGreaterThanOrEqual(29);
-});
-
-test('a script that sets its own seed is told that more seeds mean nothing', async () => {
-  const { warnings } = await compared(script({ start: "process.env.MURMUR_SEED = '7';" }), '--seeds=2');
-  expect(warnings).toEqual([expect.stringContaining('seed the script with MURMUR_SEED')]);
 });
 
 test('the library runs and compares a scenario with a command', async () => {
