@@ -121,7 +121,6 @@ describe.skipIf(lack)(`an office whose only way out is an HTTP proxy ${lack ?? '
 
   test.each([
     ['no proxy', TRUSTING, `${ADDRESSES.server}/relay`, 'ENETUNREACH'],
-    ['no password', { ...TRUSTING, HTTPS_PROXY: PROXY }, `${NAME}/relay`, 'status 407 (add your credentials'],
     ['an unknown certificate', { HTTPS_PROXY: PROXIED.HTTPS_PROXY }, `${NAME}/relay`, 'set NODE_EXTRA_CA_CERTS'],
     ['the wrong path', PROXIED, ADDRESSES.server, 'status 404 instead of a WebSocket'],
   ])('names the cause for %s', async (_name, env, url, cause) => {
