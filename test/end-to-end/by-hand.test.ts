@@ -1,7 +1,8 @@
 /** @module-tag slow */
 
 import { readdir, readFile } from 'node:fs/promises';
-import { expect, test } from 'vitest';
+import { dirname, resolve } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
 import type { PeerEvent } from '../../peer/events/events.ts';
 import { freePort } from '../../runner/local/free-port.ts';
 import type { Summary } from '../../trainer/results/trainer-summary.ts';
@@ -10,14 +11,24 @@ import { Workplace } from './workplace.ts';
 
 const workplace = new Workplace();
 
-test('murmur report summarizes the logs of peers that were started by hand', async () => {
+beforeAll(async () => {
   const planned = await workplace.run('plan', 'small.mjs', '--peers', '2', '--out', 'manifest.json');
   expect(planned).toMatchObject({ status: 0, stdout: 'wrote manifest.json: small for 2 peers\n', stderr: '' });
+});
 
-  const peer = ['peer', '--json', '--run', 'manifest.json', '--listen', '/ip4/127.0.0.1/tcp/0'];
-  const first = workplace.start(...peer, '--shard', '0');
+test('peers that were started by hand turn away another home folder, and murmur report summarizes their logs', async () => {
+  const peer = (user: string, ...flags: string[]) => {
+    const args = ['peer', '--json', '--run', 'manifest.json', '--listen', '/ip4/127.0.0.1/tcp/0', ...flags];
+    return workplace.startWith({ HOME: workplace.path(user), XDG_CONFIG_HOME: '' }, args);
+  };
+  const first = peer('owner', '--shard', '0');
   const { addresses } = await first.told('listening');
-  const second = workplace.start(...peer, '--shard', '1', '--join', addresses[0]!);
+  const { status, stderr } = await peer('stranger', '--join', addresses[0]!).ended;
+  expect(status).toBe(1);
+  expect(stderr).toMatch(/has a different key.*copy its user key to \S*stranger\/\.config\/murmuration\/swarm\.key/s);
+  expect(first.event('member')).toBeUndefined();
+
+  const second = peer('owner', '--shard', '1', '--join', addresses[0]!);
   const ended = await Promise.all([first.ended, second.ended]);
   expect(ended.map(({ status }) => status)).toEqual([0, 0]);
   await workplace.write('0.jsonl', ended[0].stdout);
@@ -52,7 +63,7 @@ test('murmur report summarizes the logs of peers that were started by hand', asy
   expect(await readFile(workplace.path(`reports/${folder}/report.html`), 'utf8')).toContain('reached its target');
 });
 
-test('without further flags, a peer keeps its model and its events, and prints its time to target', async () => {
+test('without further flags, a peer keeps its model and its events, and a run that begins anew keeps that model too', async () => {
   await workplace.run('plan', 'small.mjs', '--peers', '1', '--out', 'alone.json');
   const { status, stdout } = await workplace.run('peer', '--run', 'alone.json', '--listen', '127.0.0.1:0');
   expect(status).toBe(0);
@@ -60,46 +71,39 @@ test('without further flags, a peer keeps its model and its events, and prints i
   expect((await workplace.run('inspect', printed('model'))).status).toBe(0);
   const reported = await workplace.run('report', printed('events'), '--run', 'alone.json', '--out', 'alone');
   expect(reported.stdout).toMatch(new RegExp(`^time to target +${printed('time to target')}$`, 'm'));
-});
 
-test('a run that begins anew keeps the model that an earlier one has saved', async () => {
-  const train = async (samples: number) => {
-    await workplace.run('plan', 'small.mjs', '--peers=1', '--set=target.value=1', `--set=limits.samples=${samples}`);
-    return workplace.run('peer', '--run', 'manifest.json', '--listen', '127.0.0.1:0', '--models', 'kept');
-  };
-  await train(3000);
-  const trained = await readFile(workplace.path('kept/0.mur'));
-  const [, backup] = /that model is kept as (\S+\.mur)/.exec((await train(100)).stdout)!;
-  expect((await readFile(backup!)).equals(trained)).toBe(true);
+  const trained = await readFile(resolve(workplace.folder, printed('model')));
+  await workplace.run(
+    'plan',
+    'small.mjs',
+    '--peers=1',
+    '--set=target.value=1',
+    '--set=limits.samples=100',
+    '--out=anew.json',
+  );
+  const anew = await workplace.run(
+    'peer',
+    '--run=anew.json',
+    '--listen=127.0.0.1:0',
+    '--models',
+    dirname(printed('model')),
+  );
+  const [, backup] = /that model is kept as (\S+\.mur)/.exec(anew.stdout)!;
+  expect((await readFile(resolve(workplace.folder, backup!))).equals(trained)).toBe(true);
 });
 
 test('two jobs that are given the same port do not train together', async () => {
-  await workplace.run('plan', 'small.mjs', '--peers', '2', '--out', 'two.json');
   const port = `${await freePort()}`;
   const task = (job: string, rank: string) => {
     const slurm = { SLURM_JOB_ID: job, SLURM_PROCID: rank, SLURM_LOCALID: rank, SLURM_NTASKS: '2' };
     const step = { SLURM_STEP_ID: '0', SLURM_STEP_NODELIST: '127.0.0.1' };
-    return workplace.startWith({ ...slurm, ...step }, ['peer', '--json', '--run', 'two.json', '--port', port]);
+    return workplace.startWith({ ...slurm, ...step }, ['peer', '--json', '--run', 'manifest.json', '--port', port]);
   };
   const [first, stranger] = [task('1', '0'), task('2', '1')];
   const isRejection = (event: PeerEvent) => event.type === 'warning' && /another job/.test(event.message);
   await until(() => first.events().some(isRejection) && stranger.events().some(isRejection));
   // A peer from outside has no job, and is welcome.
-  workplace.start('peer', '--json', '--run', 'two.json', '--join', `127.0.0.1:${port}`);
+  workplace.start('peer', '--json', '--run', 'manifest.json', '--join', `127.0.0.1:${port}`);
   await first.told('converged');
   expect(stranger.events().map(({ type }) => type)).not.toContain('started');
-});
-
-test('a peer with another home folder is turned away, and says how to share a key', async () => {
-  await workplace.run('plan', 'small.mjs', '--peers', '2', '--out', 'two.json');
-  const peer = (user: string, ...flags: string[]) => {
-    const args = ['peer', '--json', '--run', 'two.json', '--listen', '127.0.0.1:0', ...flags];
-    return workplace.startWith({ HOME: workplace.path(user), XDG_CONFIG_HOME: '' }, args);
-  };
-  const owner = peer('owner');
-  const { addresses } = await owner.told('listening');
-  const { status, stderr } = await peer('stranger', '--join', addresses[0]!).ended;
-  expect(status).toBe(1);
-  expect(stderr).toMatch(/has a different key.*copy its user key to \S*stranger\/\.config\/murmuration\/swarm\.key/s);
-  expect(owner.event('member')).toBeUndefined();
 });
