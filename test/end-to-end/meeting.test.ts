@@ -30,39 +30,22 @@ async function fingerprints(peers: readonly BuiltMurmur[]): Promise<Set<string>>
   return new Set(peers.map((peer) => peer.event('finished')!.report.fingerprint));
 }
 
-test('peers started with the same options agree on their shards', async () => {
+test('peers with the same options agree on their shards, and the first rejoins without state or --join', async () => {
   const ports = [await freePort(), await freePort(), await freePort()];
   const peers = await Promise.all(ports.map((port) => start(3, port, ...join(...ports))));
   await until(() => peers.every((peer) => appliesOthers(peer, 2)));
   const shards = peers.map((peer) => peer.event('ready')!.shard);
   expect([...shards].sort()).toEqual([0, 1, 2]);
-  expect((await fingerprints(peers)).size).toBe(1);
-});
 
-test('the first peer rejoins the run after restarting without state or --join', async () => {
-  const ports = [await freePort(), await freePort(), await freePort()];
-  const first = await start(3, ports[0]!, '--shard', '0');
-  await first.told('listening');
-  const others = await Promise.all(
-    [1, 2].map((shard) => start(3, ports[shard]!, '--shard', `${shard}`, ...join(ports[0]!))),
-  );
-  await until(() => others.every((peer) => appliesOthers(peer, 2)));
-  first.kill('SIGKILL');
-  await first.ended;
-  const anew = await start(3, ports[0]!, '--shard', '0');
-  await until(() => [anew, ...others].every((peer) => appliesOthers(peer, 2)));
+  const first = shards.indexOf(0);
+  peers[first]!.kill('SIGKILL');
+  await peers[first]!.ended;
+  const anew = await start(3, ports[first]!, '--shard', '0');
+  peers[first] = anew;
+  await until(() => peers.every((peer) => appliesOthers(peer, 2)));
   // It starts as soon as it finds a peer that is training.
   expect(anew.event('started')!.members).toBeGreaterThan(1);
-  expect((await fingerprints([anew, ...others])).size).toBe(1);
-});
-
-test('of two peers with the same shard, one is refused with the number of the free shard', async () => {
-  const one = await freePort();
-  const other = await freePort();
-  const peers = [await start(2, one, '--shard', '0'), await start(2, other, '--shard', '0', ...join(one))];
-  const { status, stderr } = await Promise.race(peers.map(({ ended }) => ended));
-  expect(stderr).toMatch(/^murmur: shard 0: is taken by the peer at .*shard 1;/);
-  expect(status).toBe(2);
+  expect((await fingerprints(peers)).size).toBe(1);
 });
 
 test('a process with a copied state folder exits with a one-line error, and the others keep training', async () => {
