@@ -28,7 +28,9 @@ async function writeScenario(spread: number, more = {}): Promise<void> {
 }
 
 async function resultOf(command: string, ...flags: string[]) {
-  const { stdout, stderr } = await workplace.run(command, 'rows.mjs', '--json', ...flags);
+  // Each further job loads and warms up a thread, which takes longer than these runs.
+  const jobs = command === 'compare' ? ['--jobs=1'] : [];
+  const { stdout, stderr } = await workplace.run(command, 'rows.mjs', '--json', ...jobs, ...flags);
   expect(stdout, stderr).not.toBe('');
   return JSON.parse(stdout);
 }
@@ -40,15 +42,7 @@ test('a limit that is 100 times as large does not change the time to target', as
   expect(Math.abs((await secondsWith(2_000_000)) / (await secondsWith(20_000)) - 1)).toBeLessThan(0.15);
 });
 
-test('a comparison trains again when its data has changed', async () => {
-  const flags = ['--strategies=adaptive', '--seeds=1', '--lengths=2000'];
-  await writeScenario(0.4);
-  expect((await resultOf('compare', ...flags)).systems).toMatchObject([{ missed: 0 }]);
-  await writeScenario(50);
-  expect((await resultOf('compare', ...flags)).systems).toMatchObject([{ missed: 1 }]);
-});
-
-test("lengths replace a scenario's limit, and every system but one machine pays for coding", async () => {
+test("lengths replace a scenario's limit, every system but one machine pays for coding, and other data is trained again", async () => {
   await writeScenario(0.4);
   const flags = [
     '--strategies=adaptive,dgc,one-machine',
@@ -61,6 +55,10 @@ test("lengths replace a scenario's limit, and every system but one machine pays 
   expect(charged.rows).toMatchObject(['one-machine', 'adaptive', 'dgc'].map((name) => ({ name, lengths: [2000] })));
   const paid = [0, 1, 2].map((row) => Math.sign(charged.rows[row].seconds.mean - free.rows[row].seconds.mean));
   expect(paid).toEqual([0, 1, 1]);
+
+  expect(charged.systems[1]).toMatchObject({ name: 'adaptive', missed: 0 });
+  await writeScenario(50);
+  expect((await resultOf('compare', ...flags.with(0, '--strategies=adaptive'))).systems).toMatchObject([{ missed: 1 }]);
 });
 
 test('a scenario in epochs is searched in epochs, and each kind of replica is timed against a machine of its own', async () => {
@@ -95,8 +93,8 @@ test('a scenario in epochs is searched in epochs, and each kind of replica is ti
 });
 
 test('without strategies, the swarm gets its verdict against one machine before any baseline runs', async () => {
-  await writeScenario(0.4, { peers: 4, simulation: { step: { ms: 100 } } });
-  const flags = ['--seeds=1', '--lengths=2000', '--no-tune', '--out=first'];
+  await writeScenario(0.4, { simulation: { step: { ms: 100 } } });
+  const flags = ['--seeds=1', '--lengths=2000', '--no-tune', '--jobs=1', '--out=first'];
   const comparison = workplace.start('compare', 'rows.mjs', ...flags);
   await until(() => comparison.stdout.includes('The baselines follow'));
   comparison.kill('SIGINT');
