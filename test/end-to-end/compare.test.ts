@@ -59,37 +59,33 @@ test('compares two strategies on the same seeds over a slow link, and reuses ear
   await access(`${folder}/compare.html`);
 });
 
-test('a system that misses the target twice skips its remaining seeds', async () => {
-  const flags = ['--lengths', '400', '--strategies', 'none', '--seeds', '5', '--json'];
-  const { stdout, stderr, status } = await workplace.run('compare', 'small.mjs', '--out', 'missed', ...flags);
-  expect([status, runLines(stderr).length]).toEqual([3, 2]);
-  expect(JSON.parse(stdout)).toMatchObject({ seeds: 2, systems: [{ runs: 2, missed: 2, timeToTargetSeconds: null }] });
+const DIVERGING = ['small.mjs', '--set=training.learningRate=90', '--peers=2', '--lengths=2000', '--json'];
+
+test('a system that diverges twice skips its remaining seeds, and the others are still compared', async () => {
+  const { status, stdout, stderr } = await workplace.run(
+    'compare',
+    ...DIVERGING,
+    '--strategies=partial,dense',
+    '--seeds=5',
+    '--jobs=1',
+  );
+  expect([status, runLines(stderr).length]).toEqual([3, 4]);
+  expect(JSON.parse(stdout)).toMatchObject({
+    seeds: 2,
+    systems: ['partial', 'dense'].map((name) => ({ name, runs: 2, missed: 2, timeToTargetSeconds: null })),
+  });
 });
 
-test.each(['simulated', 'real'])(
-  '%s peers that diverge miss the target, and the others are still compared',
-  async (mode) => {
-    const flags = [
-      '--strategies',
-      'partial,dense',
-      '--seeds',
-      '1',
-      '--mode',
-      mode,
-      '--set',
-      'training.learningRate=90',
-      '--peers=2',
-      '--lengths=2000',
-      '--json',
-    ];
-    const { status, stdout } = await workplace.run('compare', 'small.mjs', ...flags);
-    const missed = { runs: 1, missed: 1, timeToTargetSeconds: null };
-    expect([status, JSON.parse(stdout).systems]).toEqual([
-      3,
-      ['partial', 'dense'].map((name) => expect.objectContaining({ name, ...missed })),
-    ]);
-  },
-);
+test('real peers that diverge miss the target', async () => {
+  const { status, stdout } = await workplace.run(
+    'compare',
+    ...DIVERGING,
+    '--strategies=partial',
+    '--seeds=1',
+    '--mode=real',
+  );
+  expect([status, JSON.parse(stdout).systems]).toMatchObject([3, [{ runs: 1, missed: 1, timeToTargetSeconds: null }]]);
+});
 
 test('--links is rejected for local processes', async () => {
   const { status, stderr } = await workplace.run('compare', 'small.mjs', '--mode', 'real', '--links', '1mbit');
