@@ -33,8 +33,9 @@ beforeAll(async () => {
   await workplace.write('rows.mjs', `export default ${JSON.stringify(scenario)};`);
 });
 
+/** Each further job loads and warms up a thread, which takes longer than these runs. */
 async function compared(out: string, ...flags: string[]) {
-  const { stdout, stderr } = await workplace.run('compare', 'rows.mjs', '--json', '--out', out, ...flags);
+  const { stdout, stderr } = await workplace.run('compare', 'rows.mjs', '--json', '--jobs=1', '--out', out, ...flags);
   expect(stdout, stderr).not.toBe('');
   const read = (name: string) => readFile(workplace.path(`${out}/compare-rows/${name}`), 'utf8');
   const csv = async (name: string) =>
@@ -51,7 +52,7 @@ test('one machine is tuned by default, and gives no speed-up while it is clearly
   expect(stderr).toContain(`These learning rates were tuned: ${tunedRate} for one-machine.`);
   const untuned = (await compared('tuned', ...flags, '--no-tune')).result;
   expect(untuned.systems[0].timeToTargetSeconds.mean).toBeGreaterThan(2 * timeToTargetSeconds.mean);
-  const mistuned = (await compared('tuned', ...flags, '--set=one-machine:training.learningRate=0.0002')).result;
+  const mistuned = (await compared('tuned', ...flags, '--set=one-machine:training.learningRate=0.0004')).result;
   expect(mistuned).toMatchObject({ reasons: ['BASELINE_MISTUNED'], rows: [{}, { speedUp: null }] });
 });
 
@@ -88,7 +89,7 @@ test("a baseline's settings take effect, and only those that do are listed", asy
   expect(result.warnings.join()).toMatch(/exchange.density has no effect.*simulation.links.uplinkMbits has no effect/);
 });
 
-test('a sweep has the same results with any number of jobs, and keeps those of an earlier command', async () => {
+test('two processes share the runs of a sweep, whose results are the same with more jobs, and are kept', async () => {
   const flags = [
     '--strategies=adaptive,one-machine',
     '--peers=2,3',
@@ -98,7 +99,8 @@ test('a sweep has the same results with any number of jobs, and keeps those of a
     '--no-tune',
     '--set=training.learningRate=0.01',
   ];
-  const sweep = await compared('sweep', ...flags, '--jobs=3');
+  const [sweep, other] = await Promise.all([compared('sweep', ...flags), compared('sweep', ...flags)]);
+  expect(other.result).toEqual(sweep.result);
   expect(sweep.result.map(({ peers, link }: { peers: number; link: string }) => `${peers} ${link}`)).toEqual([
     '2 1mbit',
     '2 20mbit',
@@ -112,6 +114,7 @@ test('a sweep has the same results with any number of jobs, and keeps those of a
   expect(await sweep.read('compare.html')).toMatch(/Time to target vs. peers.*Time to target vs. link speed/s);
 
   const runs = await sweep.csv('runs.csv');
+  expect([...sweep.trained, ...other.trained]).toHaveLength(runs.length);
   const counted = runs.filter((run) => run['counted'] === 'true');
   expect(counted.map((run) => run['peers']).join('')).toBe('1122223333');
   expect((await sweep.csv('curves.csv')).length).toBeGreaterThanOrEqual(runs.length);
@@ -129,7 +132,10 @@ test('a sweep has the same results with any number of jobs, and keeps those of a
   expect(new Set(manifests.map((text) => JSON.parse(text).data.seed))).toEqual(new Set([1]));
 
   const [kept] = await readdir(workplace.path('sweep/compare-rows/results'));
-  expect((await compared('sweep', ...flags, '--jobs=1', '--fresh')).result).toEqual(sweep.result);
+  const fresh = await compared('sweep', ...flags.with(1, '--peers=2').with(2, '--links=1mbit'), '--jobs=2', '--fresh');
+  expect(fresh.stderr).not.toContain('reused');
+  const first = JSON.stringify(sweep.result[0]).replaceAll('=2,3', '=2').replaceAll('=1mbit,20mbit', '=1mbit');
+  expect(fresh.result).toEqual(JSON.parse(first));
   expect((await compared('sweep', ...flags.with(1, '--peers=3'))).trained).toEqual([]);
   expect(JSON.parse(await sweep.read(`results/${kept}/compare.json`))).toEqual(sweep.result);
 
@@ -157,15 +163,6 @@ test('a list gives a row for each value, and each system is tuned with the same 
   expect((await csv('runs.csv')).map((run) => run['exchange.localSteps'])).toEqual(['', '2', '8']);
   expect(await csv('trials.csv')).toHaveLength(9);
   expect(await read('figures/time-to-target.svg')).toContain('diloco, exchange.localSteps=8');
-});
-
-test('processes that run the same command share its runs', async () => {
-  const flags = ['--strategies=adaptive,dgc,one-machine', '--seeds=2', '--lengths=3,6', '--no-tune', '--jobs=1'];
-  const tasks = await Promise.all([0, 1].map(() => compared('shared', ...flags)));
-  const labels = tasks.flatMap(({ trained }) => trained.map((line) => line.split(':')[0]));
-  expect(new Set(labels).size).toBe(labels.length);
-  const last = await compared('shared', ...flags);
-  expect([last.trained, tasks[0]!.result, tasks[1]!.result]).toEqual([[], last.result, last.result]);
 });
 
 test('a model that meets the score but not the size ends the search, and the verdict names the size', async () => {
