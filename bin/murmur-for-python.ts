@@ -1,13 +1,10 @@
 /** The `murmur` command of the Python package: everything that a user's own loop needs, without the built-in trainer. */
 import '../src/system/no-debugger.ts';
 import { CommanderError } from 'commander';
-import { guardOutput } from '../src/support/printable.ts';
 import { tryOrNull } from '../src/support/try-or-null.ts';
-import { printError } from './exit-status.ts';
+import { main } from './main.ts';
 import { type CommandGroups, OTHERS, programFor } from './program.ts';
 import { runCommands } from './run-commands.ts';
-import { showProgress } from './show-progress.ts';
-import { exitOnBrokenOutput } from './stop-on-signals.ts';
 
 const PARENT_POLL_MS = 500;
 
@@ -51,18 +48,12 @@ function exitWithParent(): void {
   setInterval(check, PARENT_POLL_MS).unref();
 }
 
-showProgress();
-guardOutput(process.stdout);
-guardOutput(process.stderr);
-process.on('uncaughtException', (error) => process.exit(printError(error)));
-exitOnBrokenOutput();
 if (process.platform === 'win32') exitWithParent();
-
-try {
+await main(async () => {
   const args = process.argv.slice(2);
-  await (await programFor(args, commands, examples)).parseAsync(args, { from: 'user' });
-} catch (error) {
-  if (error instanceof CommanderError && error.code === 'commander.unknownCommand')
-    error.message += "; this is the Python package's murmur, and only the npm package's has the built-in trainer";
-  process.exit(error instanceof CommanderError && error.exitCode === 0 ? 0 : printError(error));
-}
+  await (await programFor(args, commands, examples)).parseAsync(args, { from: 'user' }).catch((error) => {
+    if (error instanceof CommanderError && error.code === 'commander.unknownCommand')
+      error.message += "; this is the Python package's murmur, and only the npm package's has the built-in trainer";
+    throw error;
+  });
+});
