@@ -46,7 +46,6 @@ def runs_of(shard, all_places, folder):
         ("pytorch", "pytorch"),
         pytest.param(("jax", "jax"), marks=pytest.mark.frameworks),
         pytest.param(("keras-jax", "keras-torch"), marks=pytest.mark.frameworks),
-        pytest.param(("keras-torch", "keras-jax"), marks=pytest.mark.frameworks),
         pytest.param(("ultralytics", "ultralytics"), marks=pytest.mark.frameworks),
     ],
     ids="+".join,

@@ -1,3 +1,4 @@
+import fcntl
 import functools
 import itertools
 
@@ -41,6 +42,11 @@ def train(options, plan):
     first_step, seen = swarm.steps, []
     for step, batch in enumerate(task.epochs(swarm.split(range(task.SAMPLES)))):
         loss = train_step(mx.array(batch), mx.array(plan.scale(step)))
+        if step < 2:
+            # A kernel takes seconds to compile, so the peers take turns, and the second finds it in MLX's cache.
+            with open(plan.folder / "compiler.lock", "w") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX)
+                mx.eval(loss, state)
         swarm.step()
         ema.update(tree_map(lambda old, new: new + task.EMA_DECAY * (old - new), ema.parameters(), model.parameters()))
         mx.eval(ema.parameters(), state)
