@@ -205,13 +205,14 @@ def pull_apart(send, place, loop):
 
 
 @pytest.mark.frameworks
-@pytest.mark.parametrize("other", [jax_loop, mlx_loop, uncorrected_loop])
-def test_peers_with_opposite_data_follow_their_mean_gradient_or_warn(other):
+@pytest.mark.parametrize("other", [jax_loop, mlx_loop])
+def test_peers_with_opposite_data_follow_their_mean_gradient(other):
     with contextlib.ExitStack() as stack:
         peers = [stack.enter_context(in_process(pull_apart, *each)) for each in zip(places(2), [pytorch_loop, other])]
         summaries, norms = zip(*(receive() for _, receive in peers))
     assert_agree(summaries)
-    assert ("GRADIENTS_UNCORRECTED" in summaries[1]["warnings"]) == (max(norms) > 0.5) == (other is uncorrected_loop)
+    assert max(norms) <= 0.5
+    assert "GRADIENTS_UNCORRECTED" not in summaries[1]["warnings"]
 
 
 def test_pytorch_loops_that_cannot_be_corrected_warn():
@@ -244,7 +245,7 @@ def pull_apart_in_keras(send, place, backend, bypasses=False):
         norms.append(np.linalg.norm(sgd.momentums[0].numpy()) / np.linalg.norm(0.01 * minimum))
         time.sleep(0.02)
 
-    callback = murmuration.keras.SwarmCallback(split=False, max_steps=300, **place)
+    callback = murmuration.keras.SwarmCallback(split=False, max_steps=300, layout=lambda *_: "w", **place)
     callbacks = [callback, keras.callbacks.LambdaCallback(on_epoch_end=record)]
     model.fit(np.arange(SHAPE[0])[None], minimum[None], epochs=600, verbose=0, callbacks=callbacks)
     send((callback.summary, np.median(norms[-60:]), "_backend_apply_gradients" in vars(sgd)))
@@ -264,8 +265,13 @@ def test_keras_corrects_its_gradients_on_both_backends_under_a_loss_scale():
 
 
 @pytest.mark.frameworks
-def test_keras_warns_if_the_gradients_bypass_its_hook():
-    with contextlib.ExitStack() as stack:
-        peers = [stack.enter_context(in_process(pull_apart_in_keras, each, "torch", True)) for each in places(2)]
-        summaries = [receive()[0] for _, receive in peers]
+def test_jax_and_keras_warn_if_their_gradients_bypass_the_correction():
+    first, second = places(2)
+    with (
+        in_process(pull_apart, first, uncorrected_loop) as (_, receive_jax),
+        in_process(pull_apart_in_keras, second, "torch", True) as (_, receive_keras),
+    ):
+        summaries, norms = zip(receive_jax(), receive_keras()[:2])
+    assert_agree(summaries)
+    assert max(norms) > 0.5
     assert all("GRADIENTS_UNCORRECTED" in each["warnings"] for each in summaries)

@@ -39,27 +39,26 @@ def assert_equal_trees(first, second):
     assert jax.tree.all(jax.tree.map(np.array_equal, first, second))
 
 
-@pytest.mark.parametrize("is_sharded", [False, True])
 @streamed
-def test_nothing_compiles_after_the_first_step_and_arrays_keep_their_placement(is_sharded):
+def test_nothing_compiles_after_the_first_step_and_arrays_keep_their_placement():
     compilations = []
     jax.monitoring.register_event_duration_secs_listener(
         lambda event, *_, **__: compilations.append(event) if "backend_compile" in event else None
     )
     mesh = jax.sharding.Mesh(np.array(jax.devices()), ("devices",))
-    sharding = jax.NamedSharding(mesh, jax.P("devices")) if is_sharded else None
+    sharding = jax.NamedSharding(mesh, jax.P("devices"))
     train_step = jax.jit(pull, donate_argnums=0)
 
-    def join(place):
+    def join(place, placement):
         arrays = {"kernel": jnp.zeros((512, 1024)), "bias": jnp.zeros(30_000, jnp.bfloat16)}
-        params = jax.device_put(arrays, sharding)
+        params = jax.device_put(arrays, placement)
         return murmuration.jax.join(params, layout=murmuration.jax.flax_to_pytorch, **place)
 
     def train(swarm, steps):
         for _ in range(steps):
             swarm.step(train_step(swarm.params, 0.01))
 
-    swarms = in_threads(join, places(2))
+    swarms = in_threads(join, places(2), [None, sharding])
     in_threads(train, swarms, [1, 1])
     assert compilations
     compilations.clear()
@@ -67,9 +66,10 @@ def test_nothing_compiles_after_the_first_step_and_arrays_keep_their_placement(i
     assert compilations == []
     assert_agree(in_threads(murmuration.jax.Swarm.finish, swarms))
     assert_equal_trees(*(each.params for each in swarms))
-    for array in swarms[0].params.values():
-        assert float(array.mean()) == pytest.approx(0.01, rel=0.1)
-        assert array.sharding == sharding if is_sharded else not array.committed
+    for plain, sharded in zip(*(each.params.values() for each in swarms), strict=True):
+        assert float(plain.mean()) == pytest.approx(0.01, rel=0.1)
+        assert not plain.committed
+        assert sharded.sharding == sharding
 
 
 def test_any_pytree_keeps_its_structure_and_its_other_leaves():

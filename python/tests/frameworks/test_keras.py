@@ -55,7 +55,7 @@ def test_peers_refuse_arrays_that_differ():
     in_threads(fit, [build(), build()], places(2), [X, -X])
 
 
-@pytest.mark.parametrize(("accumulation", "per_execution", "steps"), [(None, 1, 14), (2, 1, 7), (None, 3, 14)])
+@pytest.mark.parametrize(("accumulation", "per_execution", "steps"), [(2, 1, 7), (None, 3, 14)])
 def test_every_fit_counts_its_optimizer_steps(accumulation, per_execution, steps):
     import keras
 
@@ -82,11 +82,10 @@ def test_other_data_than_arrays_needs_a_choice_of_split():
         in_threads(fit, places(2), [None, None])
 
 
-@pytest.mark.parametrize("order", [1, -1])
-def test_a_scheduler_of_epochs_ends_with_the_swarm_on_a_peer_that_took_few_steps(order):
+def test_a_scheduler_of_epochs_ends_with_the_swarm_on_a_peer_that_took_few_steps():
     import keras
 
-    def fit(place, model):
+    def fit(place, model, order):
         callback = murmuration.keras.SwarmCallback(max_steps=20, **place)
         scheduler = keras.callbacks.LearningRateScheduler(lambda epoch, rate: rate / 2)
 
@@ -101,7 +100,7 @@ def test_a_scheduler_of_epochs_ends_with_the_swarm_on_a_peer_that_took_few_steps
         return float(model.optimizer.learning_rate)
 
     is_far_ahead = threading.Event()
-    assert in_threads(fit, places(2), [build(), build()]) == pytest.approx([0.01 / 2**4] * 2)
+    assert in_threads(fit, places(2), [build(), build()], [-1, 1]) == pytest.approx([0.01 / 2**4] * 2)
 
 
 def rates_of_fit(model, callback, epochs):
@@ -129,8 +128,7 @@ def with_rising_rate(**settings):
     return model
 
 
-@pytest.mark.parametrize("accumulation", [None, 2])
-def test_the_optimizers_schedule_continues_at_the_swarms_progress(accumulation, tmp_path):
+def assert_schedule_continues(accumulation, tmp_path):
     unit, model = accumulation or 1, with_rising_rate(gradient_accumulation_steps=accumulation)
     rates_of_fit(model, murmuration.keras.SwarmCallback(state=tmp_path), 1)
     model = with_rising_rate(gradient_accumulation_steps=accumulation)
@@ -141,11 +139,15 @@ def test_the_optimizers_schedule_continues_at_the_swarms_progress(accumulation, 
     assert isinstance(model.optimizer.get_config()["learning_rate"], dict)
 
 
+def test_the_optimizers_schedule_continues_at_the_swarms_progress(tmp_path):
+    assert_schedule_continues(2, tmp_path)
+
+
 def test_the_optimizers_schedule_continues_on_several_devices(tmp_path):
     import keras
 
     with keras.distribution.DataParallel().scope():
-        test_the_optimizers_schedule_continues_at_the_swarms_progress(None, tmp_path)
+        assert_schedule_continues(None, tmp_path)
 
 
 def test_with_max_steps_the_optimizers_schedule_follows_the_swarm():
