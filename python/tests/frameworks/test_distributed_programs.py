@@ -18,10 +18,10 @@ ARGUMENTS = [
 ]
 
 
-def test_five_programs_have_the_losses_of_gloo(tmp_path):
+def test_five_programs_have_the_losses_of_gloo(python, tmp_path):
     place = {"WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(free_port()), "GLOO_SOCKET_IFNAME": "lo"}
     ranks = [
-        subprocess.Popen([sys.executable, *ARGUMENTS], env=ENVIRONMENT | place | {"RANK": rank}, stdout=subprocess.PIPE)
+        subprocess.Popen([python, *ARGUMENTS], env=ENVIRONMENT | place | {"RANK": rank}, stdout=subprocess.PIPE)
         for rank in "01"
     ]
     real = [json.loads(line) for each in ranks for line in each.communicate()[0].splitlines() if line.startswith(b"{")]

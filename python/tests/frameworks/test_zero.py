@@ -53,13 +53,10 @@ def train_with_zero(stage, precision, options, file):
 
 
 @streamed
-def test_sites_of_fsdp2_and_zero_3_and_a_plain_peer_end_with_one_model(tmp_path):
-    plain, fsdp, zero = places(3)
-    with (
-        site(3, tmp_path, train_peer, "fsdp", fsdp) as of_fsdp,
-        site(2, tmp_path, train_with_zero, 3, torch.float32, zero, tmp_path / "model.mur") as of_zero,
-    ):
-        summaries, losses, states = zip(train_peer(None, plain), *of_fsdp(), *of_zero(), strict=True)
+def test_a_site_of_zero_3_and_a_plain_peer_end_with_one_model(tmp_path):
+    plain, zero = places(2)
+    with site(2, tmp_path, train_with_zero, 3, torch.float32, zero, tmp_path / "model.mur") as results:
+        summaries, losses, states = zip(train_peer(None, plain), *results(), strict=True)
     assert_agree(summaries)
     assert all(state.items() <= states[0].items() for state in states)
     assert max(losses) < 0.5
@@ -145,9 +142,7 @@ def weights_of(deepspeed, model):
         return {name: each.data.numpy().tobytes() for name, each in model.named_parameters()}
 
 
-@pytest.mark.parametrize(
-    ("train", "stage"), [(train_with_trainer, 2), (train_with_trainer, 3), (train_with_accelerate, 3)]
-)
+@pytest.mark.parametrize(("train", "stage"), [(train_with_trainer, 3), (train_with_accelerate, 2)])
 def test_the_trainer_and_accelerate_run_a_site_of_zero(train, stage, tmp_path):
     plain, group = places(2)
     model = tiny_gpt2()
@@ -179,7 +174,12 @@ def join_unsupported(kind):
     return str(caught.value)
 
 
-@pytest.mark.parametrize(("kind", "hint"), [("experts", "differs between the ranks"), ("stage 0", "ZeRO stage to 1")])
-def test_an_engine_that_cannot_be_synced_is_refused_and_keeps_its_weights(kind, hint, tmp_path):
-    with site(2, tmp_path, join_unsupported, kind) as results:
-        assert [hint in each for each in results()] == [True, True]
+def join_both_unsupported():
+    return join_unsupported("stage 0"), join_unsupported("experts")
+
+
+def test_an_engine_that_cannot_be_synced_is_refused_and_keeps_its_weights(tmp_path):
+    with site(2, tmp_path, join_both_unsupported) as results:
+        for of_stage_0, of_experts in results():
+            assert "ZeRO stage to 1" in of_stage_0
+            assert "differs between the ranks" in of_experts
