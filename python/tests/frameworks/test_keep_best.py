@@ -184,38 +184,44 @@ def run_peer(send, client, place, folder):
     send(client(place, TARGETS[shard], folder / str(shard)))
 
 
-def run_both(client, folder):
+def run_peer_of_each(send, runs, folder):
+    for index, (client, place) in enumerate(runs):
+        (own := folder / str(index)).mkdir(exist_ok=True)
+        run_peer(send, client, place, own)
+
+
+def run_pairs(pairs, folder):
+    """Returns the scores and the models of each pair of clients. They share two processes, and so their imports."""
+    swarms, results = [zip(pair, places(2)) for pair in pairs], []
     with contextlib.ExitStack() as stack:
-        peers = [stack.enter_context(in_process(run_peer, client, place, folder)) for place in places(2)]
-        summaries, scores, models = zip(*(receive() for _, receive in peers))
-    assert_agree(summaries)
-    assert scores[0] == scores[1]
-    return scores[0], [*models[0], *models[1]]
+        peers = [stack.enter_context(in_process(run_peer_of_each, runs, folder)) for runs in zip(*swarms)]
+        for _ in pairs:
+            summaries, scores, models = zip(*(receive() for _, receive in peers))
+            assert_agree(summaries)
+            assert scores[0] == scores[1]
+            results.append((scores[0], [*models[0], *models[1]]))
+    return results
 
 
-@pytest.mark.parametrize(
-    "client",
-    [
-        with_jax,
-        with_jax_average,
-        with_mlx,
-        with_keras,
-        with_keras_average,
-        with_trainer,
-        with_lightning,
-        with_lightning_teacher,
-    ],
-)
-def test_the_final_models_and_the_best_checkpoints_have_the_lowest_pooled_loss(client, tmp_path):
-    losses, weights = run_both(client, tmp_path)
-    (weight,) = set(weights)
-    assert np.mean((weight - np.concatenate(TARGETS)) ** 2) == pytest.approx(min(losses), abs=1e-5)
-    assert losses[0] > min(losses) < losses[-1]
+PAIRS = {
+    "jax and mlx": [(with_jax, with_mlx), (with_jax_average, with_jax_average)],
+    "keras": [(with_keras, with_keras), (with_keras_average, with_keras_average)],
+    "trainer": [(with_trainer, with_trainer)],
+    "lightning": [(with_lightning, with_lightning), (with_lightning_teacher, with_lightning_teacher)],
+}
+
+
+@pytest.mark.parametrize("clients", PAIRS)
+def test_the_final_models_and_the_best_checkpoints_have_the_lowest_pooled_loss(clients, tmp_path):
+    for losses, weights in run_pairs(PAIRS[clients], tmp_path):
+        (weight,) = set(weights)
+        assert np.mean((weight - np.concatenate(TARGETS)) ** 2) == pytest.approx(min(losses), abs=1e-5)
+        assert losses[0] > min(losses) < losses[-1]
 
 
 def test_ultralytics_stops_by_the_pooled_fitness_and_saves_equal_best_weights(tmp_path):
     pytest.importorskip("cv2", reason="OpenCV needs libGL", exc_type=ImportError)
-    scores, (first, *others) = run_both(with_ultralytics, tmp_path)
+    ((scores, (first, *others)),) = run_pairs([(with_ultralytics, with_ultralytics)], tmp_path)
     assert scores == pytest.approx([0.5, 0.725, 0.85, 0.75, 0.5])
     assert all(all(map(np.array_equal, first, each)) for each in others)
 
