@@ -79,6 +79,13 @@ def test_every_module_imports_on_the_oldest_python(on_host):
     assert on_host(activated('python -c "$1"'), IMPORT_ALL).stdout == f"{VERSION}\n"
 
 
+def test_two_pytorch_peers_train_to_one_model(on_host):
+    script = (
+        "! command -v node; murmur exec --peers 2 --json -- python murmur/package/python/gpu/suite/habits.py float32"
+    )
+    assert json.loads(on_host(activated(script)).stdout)["fingerprintsEqual"]
+
+
 def test_a_scenario_in_typescript_trains(on_host):
     options = "--peers 2 --set target.value=0.5 --set control=null --json"
     summary = json.loads(on_host(activated(f"murmur run murmur/package/scenarios/quickstart.ts {options}")).stdout)

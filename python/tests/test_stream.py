@@ -10,7 +10,7 @@ from torch import nn
 from torch.nn.parallel import DistributedDataParallel
 
 import murmuration
-from murmuration._core import stream
+from murmuration._core import node, stream
 from support import (
     assert_same_bits,
     finish_all,
@@ -170,3 +170,32 @@ def test_after_a_late_sync_the_loop_gets_its_updates_without_the_sidecar(monkeyp
     finish_all(swarms)
     assert torch.equal(models[0][0], models[1][0])
     assert models[1][0].max() < 2.1
+
+
+def test_a_sidecar_with_a_pool_agrees_with_one_without(monkeypatch):
+    *program, script = node.command_of("sidecar.mjs")
+    cores = "import os from 'os'; import m from 'module'; os.availableParallelism = () => %d; m.syncBuiltinESMExports()"
+    commands = [[*program, "--import", f"data:text/javascript,{cores % count}", script] for count in (8, 1)]
+    monkeypatch.setattr(node, "command_of", lambda _: commands.pop())
+    models = [nn.ParameterList([torch.ones(2**12, 2**12)]) for _ in range(2)]
+    swarms = join_all(models, [None, None])
+    threads = [psutil.Process(swarm._syncs.peer.sidecar.pid).num_threads() for swarm in swarms]
+
+    def error_of(model):
+        """How far the rows of both peers are from their goal."""
+        return max((model[0].data[shard::64] - 2).abs().max() for shard in range(2))
+
+    def train(model, swarm):
+        # On a busy machine, passes take more steps and the closing ones run out of time, so wait for the rows here.
+        while max(map(error_of, models)) > 0.1:
+            # The rows move toward 2. Rows that only shrink would count as weight decay, which is averaged.
+            model[0].data[swarm.shard :: 64].mul_(0.9).add_(0.2)
+            time.sleep(0.1)
+            swarm.step()
+
+    in_threads(train, models, swarms)
+    assert all(swarm._syncs.streamed_entries > models[0][0].numel() for swarm in swarms)
+    finish_all(swarms)
+    assert threads[0] != threads[1]
+    assert torch.equal(models[0][0], models[1][0])
+    assert error_of(models[0]) < 0.2
