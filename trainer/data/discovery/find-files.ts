@@ -218,7 +218,8 @@ async function setOfFile(
   // A training file next to a shared test file is private, so it must not determine the columns for all peers.
   if (alone && search.field === 'data.testPath' && tableFiles.partOf(name)!.part !== 'train') return alone;
   if (alone && isUnsplitCopy(name, beside?.files ?? [])) return alone;
-  for (const tree of [beside, await folderTree(disk, dirname(folder), 1)]) {
+  for (const searchesAbove of [false, true]) {
+    const tree = searchesAbove ? await folderTree(disk, dirname(folder), 1) : beside;
     const wanted = (tree?.files ?? []).filter(isWanted);
     const files = alone ? tablesToReadWith(name, wanted) : arraysToReadWith(name, wanted);
     // Match by data set instead of by path, because an IDX file may exist both gzipped and unpacked.

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { nodeDisk } from '../../../../src/system/disk.ts';
+import { type Disk, nodeDisk } from '../../../../src/system/disk.ts';
 import { RECORD_BYTES } from '../../../../trainer/data/builtin/cifar10.ts';
 import { failureOf } from '../../../support/failures.ts';
 import { openData } from '../../../support/open-data.ts';
@@ -166,6 +166,17 @@ describe('the search stops', () => {
     expect(failure).toMatchObject({ hint: expect.stringContaining(join(folder, 'a')) });
     expect((await openData('mnist', join(folder, 'a'), all, disk)).train.count).toBe(2);
   });
+});
+
+it.each(['rows.csv', 'train.csv'])('%s is read although the folder above its own cannot be listed', async (name) => {
+  const rows = Array.from({ length: 50 }, (_, row) => `${Math.sin(row)},${row % 2 ? 'yes' : 'no'}`);
+  await write({ [`me/${name}`]: ['x,label', ...rows].join('\n') });
+  const disk: Disk = {
+    ...nodeDisk,
+    list: (path, most) => (path === folder ? Promise.reject(new Error('EACCES')) : nodeDisk.list(path, most)),
+  };
+  const { train, test } = await openData('table', join(folder, 'me', name), all, disk);
+  expect(train.count + test.count).toBe(rows.length);
 });
 
 describe('CIFAR-10', () => {
