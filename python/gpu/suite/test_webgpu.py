@@ -9,8 +9,8 @@ import torch
 
 BUILD = Path(__file__).parents[3] / "dist"
 NODE = os.environ.get("MURMUR_NODE", "node")
-# A software driver trains on only about 100 samples per second.
-SETTINGS = ["peers=4", "data.train=2000", "data.test=200", "limits.samples=2000", "target.value=0.3"]
+# A software driver trains on only dozens of samples per second.
+SETTINGS = ["peers=2", "data.train=2000", "data.test=200", "limits.samples=960", "target.value=0.3"]
 SMALLER_RUN = [] if torch.cuda.is_available() else [f"--set={each}" for each in SETTINGS]
 
 
