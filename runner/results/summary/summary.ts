@@ -64,7 +64,7 @@ export interface PeerSummary {
   readonly replicaBytes: number | null;
   /** How the peer compresses its replica, such as `density 0.5, 16 levels`. Omitted for a dense one, and for an own loop. */
   readonly replica?: string;
-  /** False if the run ended before the model file had its density or size. Omitted for a dense model. */
+  /** Whether compression has ended, even if an allowed loss has left the file dense. Omitted without compression. */
   readonly isCompressed?: boolean;
   /** What an own loop has logged after `finish`, if anything. */
   readonly finalScores?: Readonly<Record<string, number>>;
